@@ -44,6 +44,9 @@ enum {
     APPEND_SIZE_MAX = 2 * 1024 * 1024,
     /* bytes of a request to etcd's keyspace */
     ETCD_REQUEST_SIZE_MAX = LIMIT(1536 * 1024, 9 * 1024),
+    /* Options can raise etcd's limits up to these. */
+    ETCD_LARGE_OPERATIONS_MAX = LIMIT(128 * 1024, 64),
+    ETCD_LARGE_REQUEST_SIZE_MAX = LIMIT(32 * 1024 * 1024, 16 * 1024),
     /* keys in one page of a listing */
     LIST_LIMIT_MAX = LIMIT(10000, 16),
     /* keys that one delete-range command removes */

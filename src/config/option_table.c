@@ -1,8 +1,8 @@
 #include "config/option_table.h"
 
 #include "base/fixed_text.h"
+#include "base/limits.h"
 #include "base/number.h"
-#include "etcd/state/request.h"
 #include "kvapp/node.h"
 
 #include <inttypes.h>

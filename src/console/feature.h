@@ -2,6 +2,9 @@
 #ifndef CONSOLE_FEATURE_H
 #define CONSOLE_FEATURE_H
 
+#include "console/dashboard/history.h"
+#include "console/dashboard/panels.h"
+#include "console/site.h"
 #include "server/feature.h"
 #include "store/feature.h"
 
@@ -11,6 +14,10 @@ static const struct cluster_feature console_cluster_feature = {};
 
 static const struct feature console_feature = {
     .cluster = &console_cluster_feature,
+    .init = console_site_init,
+    .done = console_site_done,
+    .parts = {{AFTER_ACTIVITY, .step = history_step}},
+    .put_report = panels_put_own,
 };
 
 #endif

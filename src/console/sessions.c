@@ -1,6 +1,7 @@
 #include "console/sessions.h"
 
 #include "base/memory.h"
+#include "console/site.h"
 #include "server/connections/front.h"
 #include "server/logins/login.h"
 #include "wire/http/http_request.h"
@@ -9,14 +10,6 @@ enum {
     CONSOLE_SESSIONS_MAX = 256,
     CONSOLE_IDLE_MS = 8 * 60 * 60 * 1000,
 };
-
-bool console_is_sender(const struct http_request *request)
-{
-    struct buf id = {0};
-    const bool has_id = http_query_find(request->browse_login, "session", &id);
-    buf_done(&id);
-    return has_id;
-}
 
 /* Ids are compared by their hashes, so the time of a lookup reveals nothing about them. */
 static bool hash_id(const struct http_request *request, char ret_hash[PASSWORD_HASH_SIZE + 1])
@@ -36,11 +29,11 @@ struct console_session *console_session_find(struct front *front,
 {
     const uint64_t now_ms = front_now_ms(front);
     char hash[PASSWORD_HASH_SIZE + 1];
-    if (front->console_sessions == NULL || !hash_id(request, hash)) {
+    if (front->console->sessions == NULL || !hash_id(request, hash)) {
         return NULL;
     }
     for (size_t i = 0; i < CONSOLE_SESSIONS_MAX; i++) {
-        struct console_session *session = &front->console_sessions[i];
+        struct console_session *session = &front->console->sessions[i];
         if (now_ms < session->expires_ms && strcmp(session->id_hash, hash) == 0) {
             session->expires_ms = now_ms + CONSOLE_IDLE_MS;
             return session;
@@ -53,10 +46,10 @@ struct console_session *console_session_find(struct front *front,
 static struct console_session *choose_slot(const struct front *front, struct slice user)
 {
     const uint64_t now_ms = front_now_ms(front);
-    struct console_session *oldest = &front->console_sessions[0];
+    struct console_session *oldest = &front->console->sessions[0];
     struct console_session *own = NULL;
     for (size_t i = 0; i < CONSOLE_SESSIONS_MAX; i++) {
-        struct console_session *session = &front->console_sessions[i];
+        struct console_session *session = &front->console->sessions[i];
         const char *name = session->acl.name[0] != '\0' ? session->acl.name : session->etcd.name;
         if (session->expires_ms <= now_ms) {
             return session;
@@ -80,8 +73,8 @@ struct console_session *console_session_open(struct front *front,
     if (session != NULL || !hash_id(request, fresh.id_hash)) {
         return session;
     }
-    if (front->console_sessions == NULL) {
-        front->console_sessions = memory_new(CONSOLE_SESSIONS_MAX, sizeof fresh);
+    if (front->console->sessions == NULL) {
+        front->console->sessions = memory_new(CONSOLE_SESSIONS_MAX, sizeof fresh);
     }
     session = choose_slot(front, user);
     *session = fresh;

@@ -36,9 +36,6 @@ struct console_session {
     bool ignores_authorization;
 };
 
-/* Whether the request comes from the console, which sends `session` even before a login. */
-bool console_is_sender(const struct http_request *request);
-
 /* Returns the request's session, and extends its life. NULL: it has none, or it has ended. */
 struct console_session *console_session_find(struct front *front,
                                              const struct http_request *request);

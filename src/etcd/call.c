@@ -14,7 +14,6 @@
 #include "etcd/submit.h"
 #include "etcd/transport.h"
 #include "server/connections/front.h"
-#include "shards/shards.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -7,14 +7,18 @@
 #include "etcd/gateway/gateway.h"
 #include "etcd/http2/http2.h"
 #include "etcd/services.h"
+#include "etcd/state/auth.h"
 #include "server/connections/front.h"
 
 #include <stdlib.h>
 
 enum { PIECE_KEPT = 512 * 1024, STUCK_MS = 1000 };
 
-void etcd_front_init(struct front *front)
+extern const struct observer etcd_observer;
+
+void etcd_front_init(struct kvapp_node *node)
 {
+    struct front *front = front_of(node);
     struct etcd_front *etcd = memory_new(1, sizeof *etcd);
     front->etcd = etcd;
     calls_init(&etcd->calls);
@@ -26,10 +30,12 @@ void etcd_front_init(struct front *front)
     etcd_submitter_init(&etcd->services->submitter, front);
     list_init(&etcd->services->keep_alives.waiting);
     etcd_watches_init(&etcd->services->watches, front);
+    observe_entries(node, &etcd_observer);
 }
 
-void etcd_front_done(struct front *front)
+void etcd_front_done(struct kvapp_node *node)
 {
+    struct front *front = front_of(node);
     struct etcd_front *etcd = front->etcd;
     calls_step(&etcd->calls);
     etcd_watches_done(&etcd->services->watches);
@@ -121,4 +127,16 @@ void etcd_front_stop(struct kvapp_node *node)
     etcd_submitter_stop(&services->submitter);
     keep_alives_stop(front);
     services->watches.progress_ms = UINT64_MAX;
+}
+
+bool etcd_auth_is_enabled(const struct map *map)
+{
+    return auth_digest(map) != 0 && auth_facts(auth_items(map)).enabled != 0;
+}
+
+bool etcd_auth_has_user(const struct map *map, struct slice name)
+{
+    struct slice user;
+    return name.size > 0 && name.size <= AUTH_NAME_SIZE_MAX &&
+           auth_find(auth_items(map), AUTH_USER, name, &user);
 }

@@ -27,9 +27,9 @@ struct etcd_front {
     bool is_leaving;               /* The clients were told that the server stops. */
 };
 
-void etcd_front_init(struct front *front);
+void etcd_front_init(struct kvapp_node *node);
 /* Call it when every connection is closed. */
-void etcd_front_done(struct front *front);
+void etcd_front_done(struct kvapp_node *node);
 
 /* Continues the calls that wait. Call it in each turn, after entries were applied. */
 void etcd_front_step(struct kvapp_node *node);
@@ -39,5 +39,9 @@ uint64_t etcd_front_next_us(struct kvapp_node *node);
 bool etcd_front_is_drained(const struct kvapp_node *node);
 /* The server stops: ends the calls that are still open. */
 void etcd_front_stop(struct kvapp_node *node);
+
+/* Whether `auth enable` is in effect, and whether etcd's own authentication has this user. */
+bool etcd_auth_is_enabled(const struct map *map);
+bool etcd_auth_has_user(const struct map *map, struct slice name);
 
 #endif

@@ -2,10 +2,13 @@
 #ifndef ETCD_FEATURE_H
 #define ETCD_FEATURE_H
 
+#include "etcd/etcd_front.h"
 #include "etcd/leader/duties.h"
 #include "etcd/leader/renewals.h"
 #include "server/feature.h"
 #include "store/feature.h"
+
+extern statistics_rows_fn *const etcd_statistics[SECTION_COUNT];
 
 static const struct store_feature etcd_store_feature = {};
 
@@ -17,6 +20,14 @@ static const struct cluster_feature etcd_cluster_feature = {
 
 static const struct feature etcd_feature = {
     .cluster = &etcd_cluster_feature,
+    .init = etcd_front_init,
+    .done = etcd_front_done,
+    .parts = {{AFTER_SNAPSHOT, .step = etcd_duties_step, .wake_us = etcd_duties_next_us},
+              {RESUME_CLIENTS, etcd_front_step, etcd_front_next_us, etcd_front_is_drained,
+               etcd_front_stop}},
+    .checks_own_users = etcd_auth_is_enabled,
+    .has_own_user = etcd_auth_has_user,
+    .statistics = &etcd_statistics,
 };
 
 #endif

@@ -1,12 +1,12 @@
 #include "etcd/rights.h"
 
 #include "base/protobuf.h"
-#include "etcd/auth/login_etcd.h"
 #include "etcd/auth/token.h"
 #include "etcd/auth/token_expiry.h"
 #include "etcd/auth/users.h"
 #include "io/tls.h"
 #include "server/connections/front.h"
+#include "server/logins/acl_rights.h"
 #include "server/logins/login.h"
 #include "store/users/user.h"
 

@@ -9,9 +9,12 @@
  * there is no file yet, the oldest request gets an empty reply after a second, so that the client
  * knows that the server is working.
  */
+#include "native/backup.h"
+
 #include "server/connections/front.h"
 
 #include "cluster/interface/migration.h"
+#include "native/native.h"
 
 #include <inttypes.h>
 
@@ -23,8 +26,8 @@ enum {
 static struct backup *backup_of(struct front *front, const struct client_connection *connection)
 {
     for (size_t i = 0; i < BACKUPS_MAX; i++) {
-        if (front->backups[i].connection == connection) {
-            return &front->backups[i];
+        if (front->native->backups[i].connection == connection) {
+            return &front->native->backups[i];
         }
     }
     return NULL;
@@ -188,7 +191,7 @@ void backups_step(struct kvapp_node *node)
 {
     struct front *front = front_of(node);
     for (size_t i = 0; i < BACKUPS_MAX; i++) {
-        struct backup *backup = &front->backups[i];
+        struct backup *backup = &front->native->backups[i];
         if (would_be_partial(backup)) {
             end(backup, KV_ERR_REFUSED,
                 "the data is incomplete, because a migration's full sync has not finished: try "
@@ -298,15 +301,15 @@ static void on_timer(struct io_timer *timer)
 void backups_init(struct front *front)
 {
     for (size_t i = 0; i < BACKUPS_MAX; i++) {
-        front->backups[i] = (struct backup){.front = front};
-        caller_init(&front->backups[i].caller, front->node, on_confirmed);
-        io_timer_init(&front->backups[i].timer, on_timer);
+        front->native->backups[i] = (struct backup){.front = front};
+        caller_init(&front->native->backups[i].caller, front->node, on_confirmed);
+        io_timer_init(&front->native->backups[i].timer, on_timer);
     }
 }
 
 void backups_done(struct front *front)
 {
     for (size_t i = 0; i < BACKUPS_MAX; i++) {
-        caller_done(&front->backups[i].caller);
+        caller_done(&front->native->backups[i].caller);
     }
 }

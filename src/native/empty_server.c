@@ -1,7 +1,7 @@
 #include "native/empty_server.h"
 
-#include "native/login_native.h"
 #include "server/connections/front.h"
+#include "server/logins/login_native.h"
 #include "wire/native_frames/frame_reader.h"
 #include "wire/native_frames/native.h"
 

@@ -2,6 +2,7 @@
 #ifndef NATIVE_FEATURE_H
 #define NATIVE_FEATURE_H
 
+#include "native/native.h"
 #include "server/feature.h"
 #include "store/feature.h"
 
@@ -11,6 +12,10 @@ static const struct cluster_feature native_cluster_feature = {};
 
 static const struct feature native_feature = {
     .cluster = &native_cluster_feature,
+    .init = native_init,
+    .done = native_done,
+    .parts = {{BEFORE_SNAPSHOT, .step = backups_step}, {BEFORE_SNAPSHOT, .step = log_slots_step}},
+    .on_replies_sent = native_stats_end_turn,
 };
 
 #endif

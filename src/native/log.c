@@ -1,5 +1,6 @@
 #include "native/log.h"
 
+#include "native/native.h"
 #include "server/connections/front.h"
 
 /* Frees the slot, unless the storage still uses it. Returns the request that it had. */
@@ -72,7 +73,7 @@ static void begin_mark(struct log_slot *slot)
 
 void log_slots_step(struct kvapp_node *node)
 {
-    struct log_slot *slots = front_of(node)->log_slots;
+    struct log_slot *slots = front_of(node)->native->log_slots;
     for (size_t i = 0; i < LOG_SLOTS; i++) {
         if (slots[i].state == LOG_SLOT_MARKING) {
             try_mark(&slots[i]);
@@ -124,7 +125,7 @@ int log_slots_take(struct client_connection *connection, struct slice payload)
     }
     const struct request request = {.caller = &connection->caller, .id = decoded.request_id};
     connection_accept(connection, &request);
-    struct log_slot *slots = connection->front->log_slots;
+    struct log_slot *slots = connection->front->native->log_slots;
     size_t at = 0;
     while (at < LOG_SLOTS && slots[at].state != LOG_SLOT_FREE) {
         at++;
@@ -145,7 +146,7 @@ int log_slots_take(struct client_connection *connection, struct slice payload)
 
 void log_slots_lost(struct client_connection *connection)
 {
-    struct log_slot *slots = connection->front->log_slots;
+    struct log_slot *slots = connection->front->native->log_slots;
     for (size_t i = 0; i < LOG_SLOTS; i++) {
         if (slots[i].connection == connection) {
             fail(&slots[i], KV_ERR_CONNECTION, NULL);
@@ -156,14 +157,14 @@ void log_slots_lost(struct client_connection *connection)
 void log_slots_init(struct front *front)
 {
     for (size_t i = 0; i < LOG_SLOTS; i++) {
-        front->log_slots[i] = (struct log_slot){.read.on_done = on_read};
-        caller_init(&front->log_slots[i].caller, front->node, on_confirmed);
+        front->native->log_slots[i] = (struct log_slot){.read.on_done = on_read};
+        caller_init(&front->native->log_slots[i].caller, front->node, on_confirmed);
     }
 }
 
 void log_slots_done(struct front *front)
 {
     for (size_t i = 0; i < LOG_SLOTS; i++) {
-        caller_done(&front->log_slots[i].caller);
+        caller_done(&front->native->log_slots[i].caller);
     }
 }

@@ -3,7 +3,6 @@ native_sources = files(
     'config.c',
     'empty_server.c',
     'log.c',
-    'login_native.c',
     'native.c',
     'native_stats.c',
     'renumber.c',

@@ -8,21 +8,18 @@
 #include "cluster/peers/messages.h"
 #include "native/config.h"
 #include "native/empty_server.h"
-#include "native/login_native.h"
 #include "native/renumber.h"
 #include "native/shard_check.h"
 #include "native/status.h"
-#include "redis/state/key_rules.h"
-#include "search/index_access.h"
 #include "server/connections/activity.h"
 #include "server/connections/front.h"
+#include "server/feature.h"
+#include "server/logins/login_native.h"
 #include "server/logins/whole_state.h"
-#include "shards/shards.h"
 #include "store/commands/call.h"
 #include "store/commands/check.h"
 #include "store/encoding/command_iterator.h"
-#include "store/slots/scope.h"
-#include "store/slots/search_parts.h"
+#include "store/users/key_rules.h"
 #include "wire/native_frames/frame_reader.h"
 #include "wire/native_frames/native.h"
 
@@ -94,6 +91,26 @@ static bool is_failure(int status)
     return status != 0 && status != KV_ERR_NOT_FOUND && status != KV_ERR_CONDITION;
 }
 
+/* Encodes a health response. The first finding with details that the user may see gets them. */
+static void put_health(const struct client_connection *connection,
+                       const struct admin_response *response, struct buf *out)
+{
+    struct admin_response shown = *response;
+    struct buf sentence = {0};
+    for (size_t i = 0; i < shown.health.finding_count; i++) {
+        struct admin_finding *finding = &shown.health.findings[i];
+        buf_clear(&sentence);
+        buf_append_slice(&sentence, finding->sentence);
+        features_put_finding_details(connection, finding->problem, &sentence);
+        if (sentence.size > finding->sentence.size) {
+            finding->sentence = buf_slice(&sentence);
+            break;
+        }
+    }
+    admin_response_encode(&shown, out);
+    buf_done(&sentence);
+}
+
 /* Counts a request, unless this server only told the client where the leader is. */
 static void count_request(struct front *front, const struct request *request, int status)
 {
@@ -154,7 +171,7 @@ static void reply(struct client_connection *connection, const struct request *re
         count_request(connection->front, request, result->reply.status);
     }
     if (result->admin != NULL && result->admin->has_health) {
-        index_access_encode_health(connection, result->admin, out);
+        put_health(connection, result->admin, out);
     } else if (result->admin != NULL) {
         struct admin_response response = *result->admin;
         login_hide_incarnations(connection, &response);
@@ -163,7 +180,7 @@ static void reply(struct client_connection *connection, const struct request *re
         put_redirect(connection->front, request->id, out);
     } else if (result->reply.status == KV_ERR_WRONG_SHARD && result->reply.data.size == 0) {
         struct shard_refusal refusal = {0};
-        shards_explain_move(connection->front->shards, &refusal);
+        route_explain_move(connection->front->shards, &refusal);
         put_reply(request->id, &refusal.result, out);
         buf_done(&refusal.directory);
     } else if (result->is_stale) {
@@ -240,18 +257,11 @@ static void submit(struct client_connection *connection, const struct request *r
     if (front->activity != NULL) {
         activity_note(connection, slice_of(NULL, 0), bytes);
     }
-    if (front->slot_check.is_on) {
-        slot_check_native(connection, command);
+    if ((front->shards->is_sharded || front->shards->checks_slots) &&
+        route_submit(connection, request, command, bytes)) {
+        return;
     }
-    if (front->shards->is_sharded && command_changes_shared_items(command)) {
-        if (request->is_traced || view_is_leader(front->node)) {
-            shards_submit_change(front->shards, request, bytes, connection->user);
-        } else { /* If it were queued, an election could let it skip the other shards. */
-            request_fail(request, KV_ERR_NOT_LEADER, NULL);
-        }
-    } else if (front->shards->is_sharded && command_searches_all_shards(command)) {
-        shards_submit_search(front->shards, request, bytes);
-    } else if (request->is_traced && submit_has_route(request)) {
+    if (request->is_traced && submit_has_route(request)) {
         submit_anywhere(*request, bytes); /* Any server shows the way of a request. */
     } else {
         submit_here(request, bytes);
@@ -546,7 +556,13 @@ static void shrink(struct client_connection *connection)
     buf_shrink(&((struct native_connection *)connection->state)->reader.unread, 0);
 }
 
-const struct protocol native_protocol = {
+static void lost(struct client_connection *connection)
+{
+    backup_lost(connection);
+    log_slots_lost(connection);
+}
+
+static const struct protocol native_protocol = {
     .name = "native",
     .begins_with = begins_with,
     .has_gate = true, /* login_check_frame redirects its requests. */
@@ -555,6 +571,7 @@ const struct protocol native_protocol = {
     .take = take,
     .refuse = refuse,
     .reply = reply,
+    .lost = lost,
     .takes_more = takes_more,
     .partial_size = partial_size,
     .memory = memory,
@@ -563,3 +580,21 @@ const struct protocol native_protocol = {
     .put_commands = native_stats_put,
     .count_commands = native_stats_count,
 };
+
+void native_init(struct kvapp_node *node)
+{
+    struct front *front = front_of(node);
+    front->native = memory_new(1, sizeof *front->native);
+    backups_init(front);
+    log_slots_init(front);
+    port_add_protocol(front->clients, &native_protocol);
+}
+
+void native_done(struct kvapp_node *node)
+{
+    struct front *front = front_of(node);
+    backups_done(front);
+    log_slots_done(front);
+    native_stats_done(&front->native->stats);
+    free(front->native);
+}

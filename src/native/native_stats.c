@@ -1,5 +1,6 @@
 #include "native/native_stats.h"
 
+#include "native/native.h"
 #include "server/connections/front.h"
 #include "server/metrics/statistics.h"
 #include "store/encoding/command_row.h"
@@ -26,7 +27,7 @@ void native_stats_done(struct native_stats *stats)
 
 void native_stats_add(struct front *front, uint64_t operation, uint64_t started_us, bool has_failed)
 {
-    struct native_stats *stats = &front->native_stats;
+    struct native_stats *stats = &front->native->stats;
     const uint64_t known = operation < NATIVE_OPERATIONS ? operation : NATIVE_OPERATIONS - 1;
     const uint64_t request = started_us << STARTED_SHIFT | known << 1 | (has_failed ? 1 : 0);
     const size_t count = stats->answered_count;
@@ -43,7 +44,7 @@ void native_stats_add(struct front *front, uint64_t operation, uint64_t started_
 
 void native_stats_end_turn(struct front *front)
 {
-    struct native_stats *stats = &front->native_stats;
+    struct native_stats *stats = &front->native->stats;
     if (stats->answered_count == 0) {
         return;
     }
@@ -65,7 +66,7 @@ void native_stats_write(struct front *front, const char *metric, struct buf *out
 {
     for (size_t i = 0; i < NATIVE_OPERATIONS; i++) {
         const char *name = operation_name((enum operation)i);
-        struct histogram *const *durations = front->native_stats.durations[i];
+        struct histogram *const *durations = front->native->stats.durations[i];
         if (durations[0] != NULL) {
             statistics_write_requests(out, metric, "native", name, false, durations[0]);
         }
@@ -79,7 +80,7 @@ uint32_t native_stats_put(const struct front *front, struct buf *out)
 {
     uint32_t count = 0;
     for (size_t i = 0; i < NATIVE_OPERATIONS; i++) {
-        struct histogram *const *durations = front->native_stats.durations[i];
+        struct histogram *const *durations = front->native->stats.durations[i];
         struct activity_entry entry = {
             .kind = ACTIVITY_NATIVE_COMMAND,
             .name = slice_of_string(operation_name((enum operation)i)),
@@ -99,7 +100,7 @@ uint32_t native_stats_put(const struct front *front, struct buf *out)
 void native_stats_count(const struct front *front, struct command_counts *counts)
 {
     for (size_t i = 0; i < NATIVE_OPERATIONS; i++) {
-        const struct histogram *succeeded = front->native_stats.durations[i][0];
+        const struct histogram *succeeded = front->native->stats.durations[i][0];
         uint64_t *sum = operation_is_write((enum operation)i) ? &counts->writes : &counts->reads;
         *sum += succeeded == NULL ? 0 : succeeded->count;
     }

@@ -1,6 +1,5 @@
 #include "native/shard_check.h"
 
-#include "shards/shards.h"
 #include "store/commands/call.h"
 #include "store/slots/records.h"
 
@@ -10,7 +9,7 @@ bool shard_check_admits(const struct request *request, const struct command *com
     struct shard_refusal refusal;
     refusal.result = (struct result){0};
     refusal.directory = (struct buf){0};
-    if (shards_admit(front_of(request->caller->node)->shards, command, addressed, &refusal)) {
+    if (route_admit(front_of(request->caller->node)->shards, command, addressed, &refusal)) {
         return true;
     }
     request_finish(request, &refusal.result);
@@ -43,6 +42,6 @@ const struct result *shard_check_result(struct front *front)
         .reply.status = KV_ERR_REFUSED,
         .sentence = "this cluster has no shards: omit --shard",
     };
-    shards_refresh(front->shards);
+    route_refresh(front->shards);
     return front->shards->is_sharded ? &caught_up : &no_shards;
 }

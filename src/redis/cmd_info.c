@@ -30,11 +30,11 @@ void info_write(struct front *front, const struct resp_request *request,
 {
     struct buf text = {0};
     server_stats_step(front);
-    for (size_t i = 0; i < front->statistics->count; i++) {
-        const struct statistics_section *section = &front->statistics->sections[i];
+    for (enum section i = 0; i < SECTION_COUNT; i++) {
+        const struct statistics_section *section = &statistics_sections[i];
         if (is_requested(section, request)) {
             buf_print(&text, "%s# %s\r\n", text.size == 0 ? "" : "\r\n", section->title);
-            statistics_write_info(front, section, &text);
+            statistics_write_info(front, i, &text);
         }
     }
     put_text_and_free(writer, &text);

@@ -8,28 +8,6 @@
 
 #include <malloc.h>
 
-void memory_use(const struct front *front, struct memory_use *ret_use)
-{
-    const struct io_process process = front_process(front);
-    struct io_memory memory;
-    io_memory(front->io, &memory);
-    const uint64_t dataset = kv_memory(view_keys(front->node));
-    const uint64_t data = dataset + view_index_memory(front->node);
-    const uint64_t reusable =
-        memory_reusable(front->memory, process.memory, data + front->memory->beside_state);
-    *ret_use = (struct memory_use){
-        .used = process.memory > reusable + data ? process.memory - reusable : data,
-        .dataset = dataset,
-        .resident = process.memory,
-        .peak = process.memory_peak,
-    };
-    for (size_t i = 0; i < memory.limit_count; i++) {
-        if (memory.limits[i].kind == IO_MEMORY_MACHINE) {
-            ret_use->machine = memory.limits[i].size;
-        }
-    }
-}
-
 static void cmd_memory_stats(const struct handler_call *call)
 {
     const struct resp_writer *writer = call->writer;

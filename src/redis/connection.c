@@ -494,8 +494,12 @@ const struct protocol redis_protocol = {
     .count_commands = redis_count_commands,
 };
 
-void redis_server_init(struct front *front)
+extern const struct observer keyspace_events_observer, script_messages_observer, tracking_observer,
+    watched_keys_observer, replication_observer;
+
+void redis_server_init(struct kvapp_node *node)
 {
+    struct front *front = front_of(node);
     struct redis_server *server = memory_new(1, sizeof *server);
     list_init(&server->waiting);
     list_init(&server->ready);
@@ -507,10 +511,16 @@ void redis_server_init(struct front *front)
     login_init(front, &server->index);
     HOOKS_CALL(front, init, front)
     port_add_protocol(front->clients, &redis_protocol);
+    observe_entries(node, &keyspace_events_observer);
+    observe_entries(node, &script_messages_observer);
+    observe_entries(node, &tracking_observer);
+    observe_entries(node, &watched_keys_observer);
+    observe_entries(node, &replication_observer);
 }
 
-void redis_server_done(struct front *front)
+void redis_server_done(struct kvapp_node *node)
 {
+    struct front *front = front_of(node);
     struct redis_server *server = front->redis;
     HOOKS_CALL(front, done, front)
     login_done(front);

@@ -210,9 +210,7 @@ struct redis_server {
     struct buf prepared;            /* of a request that was changed (acl_prepare): its rules, */
     struct buf prepared_words;      /* and its arguments, struct slice */
     struct resp_request substitute; /* see redis_substitute */
-    struct prng chance; /* for commands that choose elements: SPOP, RANDOMKEY and others */
     struct job_runner *job_runner;
-    uint64_t (*busy_us)(void); /* CPU time, for the time limit of jobs; NULL in the simulator */
     struct client_pause pause;
     struct monitors *monitors;
     struct large_replies *large_replies;
@@ -252,8 +250,8 @@ static inline struct redis_connection *redis_of(const struct client_connection *
 /* ---- for src/server ---- */
 
 /* Adds Redis's protocol to the node's front. */
-void redis_server_init(struct front *front);
-void redis_server_done(struct front *front);
+void redis_server_init(struct kvapp_node *node);
+void redis_server_done(struct kvapp_node *node);
 
 /* Appends to the page /metrics (command_metrics.c). See write_metrics in
  * server/connections/connections.h. */

@@ -14,8 +14,8 @@
 #include "redis/large_requests/large.h"
 #include "redis/pubsub/large_publish.h"
 #include "redis/request_job.h"
-#include "redis/state/key_rules.h"
 #include "redis/state/message_limit.h"
+#include "store/users/key_rules.h"
 
 enum { STRANGER_BATCH_BYTES_MAX = 4096 }; /* in a batch of a client that must log in */
 
@@ -42,7 +42,7 @@ static inline struct translation_context context_of(struct front *front,
     const uint64_t time_ms = (flags & ROW_USES_TIME) != 0 ? view_time_ms(front->node) : 0;
     const struct kv *keys = view_keys(front->node);
     return (struct translation_context){
-        .random = (flags & ROW_USES_RANDOM) != 0 ? prng_next(&front->redis->chance) : time_ms,
+        .random = (flags & ROW_USES_RANDOM) != 0 ? prng_next(&front->chance) : time_ms,
         .now_ms = kv_time_ms(keys),
         .level = view_level(front->node),
         .database = record->database,

@@ -2,6 +2,7 @@
 #ifndef REDIS_FEATURE_H
 #define REDIS_FEATURE_H
 
+#include "redis/connection.h"
 #include "redis/pubsub/pubsub.h"
 #include "redis/replicas/replication.h"
 #include "server/feature.h"
@@ -18,11 +19,17 @@ static const struct cluster_feature redis_cluster_feature = {
     .check_private_health = replication_check_health,
 };
 
+extern statistics_rows_fn *const redis_statistics[SECTION_COUNT];
 extern const struct command_rows *const redis_front_rows[];
 
 static const struct feature redis_feature = {
     .cluster = &redis_cluster_feature,
     .commands = redis_front_rows,
+    .init = redis_server_init,
+    .done = redis_server_done,
+    .parts = {{RESUME_CLIENTS, redis_resume, redis_next_us, redis_is_drained, redis_stop}},
+    .statistics = &redis_statistics,
+    .client_memory = pubsub_memory,
 };
 
 #endif

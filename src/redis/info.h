@@ -26,17 +26,4 @@ void info_modules(struct front *front, struct buf *out);
 /* Appends the reply to MODULE LIST, which is also a part of the reply to HELLO. */
 void put_module_list(const struct resp_writer *writer);
 
-/* ---- cmd_memory.c ---- */
-
-/* What the process uses memory for. */
-struct memory_use {
-    uint64_t used;     /* bytes that it cannot reuse */
-    uint64_t dataset;  /* bytes of the keys and values among them */
-    uint64_t resident; /* bytes that it has from the system */
-    uint64_t peak;     /* the peak of `resident` */
-    uint64_t machine;  /* bytes of the machine's memory, 0: unknown */
-};
-
-void memory_use(const struct front *front, struct memory_use *ret_use);
-
 #endif

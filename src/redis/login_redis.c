@@ -6,9 +6,9 @@
 
 #include "redis/execute.h"
 #include "redis/pubsub/pubsub.h"
-#include "redis/state/key_rules.h"
 #include "server/connections/front.h"
 #include "server/logins/whole_state.h"
+#include "store/users/key_rules.h"
 
 #include <stdio.h>
 

@@ -5,6 +5,7 @@
 
 #include "server/connections/front.h"
 #include "shards/shards.h"
+#include "shards/slot_check.h"
 #include "store/commands/command_table.h"
 
 #include <inttypes.h>

@@ -207,7 +207,7 @@ static void step(struct front *front)
     if (runner->running == NULL) {
         begin_job(runner);
     }
-    uint64_t (*const busy_us)(void) = front->redis->busy_us;
+    uint64_t (*const busy_us)(void) = front->busy_us;
     const uint64_t began_us = busy_us == NULL ? 0 : busy_us();
     const bool has_ended = task_run(&runner->task, TURN_BUDGET);
     /* The simulator has no CPU time, so it uses the estimate of the pause points. */

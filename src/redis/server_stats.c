@@ -25,7 +25,7 @@ void server_stats_step(struct front *front)
         [RATE_RECEIVED] = front->clients->counts.received_bytes,
         [RATE_SENT] = front->clients->counts.sent_bytes,
         [RATE_COMMANDS] = commands.reads + commands.writes,
-        [RATE_CPU] = front->redis->busy_us == NULL ? 0 : front->redis->busy_us(),
+        [RATE_CPU] = front->busy_us == NULL ? 0 : front->busy_us(),
     };
     for (size_t i = 0; i < RATE_COUNT; i++) {
         const uint64_t rate = minus(counters[i], stats->sampled[i]) * 1000000 / passed_us;

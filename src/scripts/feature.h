@@ -22,11 +22,17 @@ static const struct cluster_feature scripts_cluster_feature = {
 
 extern const struct command_rows *const scripts_front_rows[];
 extern const struct redis_hooks script_hooks;
+extern statistics_rows_fn *const scripts_statistics[SECTION_COUNT];
 
 static const struct feature scripts_feature = {
     .cluster = &scripts_cluster_feature,
     .commands = scripts_front_rows,
     .redis_hooks = &script_hooks,
+    .init = script_runner_init,
+    .done = script_runner_done,
+    .statistics = &scripts_statistics,
+    .parts = {{BEFORE_PROPOSAL, .step = script_runner_step, .is_drained = script_runner_is_drained,
+               .stop = script_runner_stop}},
 };
 
 #endif

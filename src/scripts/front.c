@@ -8,6 +8,7 @@
 #include "scripts/state/script.h"
 #include "scripts/state/script_header.h"
 #include "scripts/state/script_tracking.h"
+#include "server/metrics/statistics.h"
 #include "store/commands/functions.h"
 
 #include <stdlib.h>
@@ -184,3 +185,19 @@ const struct redis_hooks script_hooks = {
 extern const struct command_rows function_stats_rows, script_rows;
 
 const struct command_rows *const scripts_front_rows[] = {&function_stats_rows, &script_rows, NULL};
+
+static void memory_rows(struct front *front, struct renderer *renderer)
+{
+    const struct kv *kv = statistics_keys(renderer);
+    if (kv == NULL) {
+        return;
+    }
+    const struct statistic rows[] = {
+        {"number_of_cached_scripts", .value = script_front_of(front)->cache.texts.table.count},
+        {"number_of_functions", .value = kv_database_counts(kv, FUNCTIONS_DATABASE).stored},
+        {"number_of_libraries", .value = kv_database_counts(kv, LIBRARIES_DATABASE).stored},
+    };
+    RENDER(renderer, rows);
+}
+
+statistics_rows_fn *const scripts_statistics[SECTION_COUNT] = {[SECTION_MEMORY] = memory_rows};

@@ -2,8 +2,12 @@
 #ifndef SEARCH_FEATURE_H
 #define SEARCH_FEATURE_H
 
+#include "search/index_access.h"
 #include "search/indexer/index_problems.h"
 #include "search/indexer/indexer.h"
+#include "search/indexer/linker.h"
+#include "search/indexer/searches.h"
+#include "search/search_front.h"
 #include "search/state/index/hold.h"
 #include "server/feature.h"
 #include "store/feature.h"
@@ -20,6 +24,7 @@ static const struct cluster_feature search_cluster_feature = {
     .watch_health = index_problems_watch,
 };
 
+extern statistics_rows_fn *const search_statistics[SECTION_COUNT];
 extern const struct command_rows *const search_front_rows[];
 extern const struct redis_hooks search_hooks;
 
@@ -27,6 +32,16 @@ static const struct feature search_feature = {
     .cluster = &search_cluster_feature,
     .commands = search_front_rows,
     .redis_hooks = &search_hooks,
+    .init = search_front_init,
+    .done = search_front_done,
+    .cancel = search_front_cancel,
+    .is_closed = search_front_is_closed,
+    .parts = {{BEFORE_READS, .step = indexer_step, .is_drained = searches_none,
+               .stop = searches_stop},
+              {AFTER_READS, .step = linker_step}},
+    .route.submit = search_front_submit,
+    .statistics = &search_statistics,
+    .put_finding_details = index_access_put_example,
 };
 
 #endif

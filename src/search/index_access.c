@@ -5,7 +5,6 @@
 #include "server/logins/login.h"
 #include "store/commands/command_table.h"
 #include "store/users/check.h"
-#include "wire/native_frames/admin.h"
 #include "wire/native_frames/health_problem.h"
 
 /* With these, a finding and its example fit into HEALTH_SENTENCE_SIZE. */
@@ -47,10 +46,12 @@ bool index_access_allows(const struct client_connection *connection, const char 
     return allows(connection, command, index->name, index->schema);
 }
 
-static void put_example(const struct client_connection *connection, struct buf *out)
+void index_access_put_example(const struct client_connection *connection, struct slice problem,
+                              struct buf *out)
 {
     /* Health is also served while the server cannot verify a login. */
-    if (login_is_missing(connection) || !login_is_certain(connection)) {
+    if (!slice_is_word(problem, health_problem_name(HEALTH_INDEX_KEYS)) ||
+        login_is_missing(connection) || !login_is_certain(connection)) {
         return;
     }
     for (struct index_view index = {0}; view_next_index(connection->front->node, &index);) {
@@ -64,22 +65,4 @@ static void put_example(const struct client_connection *connection, struct buf *
             return;
         }
     }
-}
-
-void index_access_encode_health(const struct client_connection *connection,
-                                const struct admin_response *response, struct buf *out)
-{
-    struct admin_response shown = *response;
-    struct buf sentence = {0};
-    for (size_t i = 0; i < shown.health.finding_count; i++) {
-        struct admin_finding *finding = &shown.health.findings[i];
-        if (slice_is_word(finding->problem, health_problem_name(HEALTH_INDEX_KEYS))) {
-            buf_append_slice(&sentence, finding->sentence);
-            put_example(connection, &sentence);
-            finding->sentence = buf_slice(&sentence);
-            break;
-        }
-    }
-    admin_response_encode(&shown, out);
-    buf_done(&sentence);
 }

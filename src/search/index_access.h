@@ -5,7 +5,6 @@
 
 #include "search/indexer/index_status.h"
 
-struct admin_response;
 struct client_connection;
 
 /* Whether the user may run the command with this index name, which is empty for FT._LIST. */
@@ -16,8 +15,8 @@ bool index_access_has_command(const struct client_connection *connection, const 
 bool index_access_allows(const struct client_connection *connection, const char *command,
                          const struct index_view *index);
 
-/* Encodes a health response. A finding about invalid keys gets an example that the user may see. */
-void index_access_encode_health(const struct client_connection *connection,
-                                const struct admin_response *response, struct buf *out);
+/* For the health finding about invalid keys, appends an example that the user may see. */
+void index_access_put_example(const struct client_connection *connection, struct slice problem,
+                              struct buf *out);
 
 #endif

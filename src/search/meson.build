@@ -113,6 +113,8 @@ search_state_lib = static_library(
 search_sources = files(
     'cmd_search.c',
     'index_access.c',
+    'search_front.c',
+    'statistics.c',
     'fan_out/drops.c',
     'fan_out/queries.c',
     'fan_out/query_parts.c',

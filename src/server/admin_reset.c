@@ -3,8 +3,8 @@
 #include "cluster/node.h"
 #include "io/request_file.h"
 #include "server/connections/front.h"
+#include "server/route.h"
 #include "server/server.h"
-#include "shards/shards.h"
 #include "store/commands/call.h"
 #include "store/encoding/reply_value.h"
 #include "store/records/trust.h"
@@ -31,8 +31,8 @@ static void submit(struct admin_reset *reset)
     struct buf calls = {0};
     put_reset(&reset->administrator, &calls);
     const struct command batch = command_batch(buf_slice(&calls), true);
-    shards_submit_own(reset->caller.node->front->shards, (struct request){.caller = &reset->caller},
-                      &batch);
+    route_submit_own(reset->caller.node->front->shards, (struct request){.caller = &reset->caller},
+                     &batch);
     buf_done(&calls);
 }
 

@@ -4,8 +4,8 @@
 #include "cluster/node.h"
 #include "server/connections/front.h"
 #include "server/logins/login.h"
+#include "server/route.h"
 #include "server/server.h"
-#include "shards/shards.h"
 #include "store/commands/call.h"
 #include "store/encoding/reply_value.h"
 #include "store/records/settings.h"
@@ -233,7 +233,7 @@ static void submit(struct kvapp_node *node, size_t id, struct slice command)
     struct command call;
     command_decode_checked(command, &call);
     setting->is_open = true;
-    shards_submit_own(node->front->shards, request, &call);
+    route_submit_own(node->front->shards, request, &call);
 }
 
 /* ---- turns ---- */

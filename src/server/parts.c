@@ -1,6 +1,7 @@
 /*
  * The parts of a turn. A turn runs the table once, from top to bottom, and no part calls an earlier
- * one. The same table says when the next turn is due, and how a server stops.
+ * one. The same table says when the next turn is due, and how a server stops. A row with a slot
+ * stands for the features' parts in that slot.
  *
  *     receive    what disks and other servers have reported ─► Raft
  *     maintain   time, memory, disk space, members and operators
@@ -14,27 +15,11 @@
 #include "cluster/node.h"
 #include "cluster/peers/peers.h"
 #include "cluster/peers/replace_lost.h"
-#include "console/dashboard/history.h"
-#include "etcd/etcd_front.h"
-#include "redis/connection.h"
-#include "scripts/runner/script_runner.h"
-#include "search/indexer/indexer.h"
-#include "search/indexer/linker.h"
 #include "server/connections/activity.h"
+#include "server/connections/front.h"
+#include "server/feature.h"
 #include "server/protected_mode.h"
 #include "server/server.h"
-#include "shards/shards.h"
-
-/* Each function may be NULL. */
-struct part {
-    void (*step)(struct kvapp_node *node);
-    /* Returns when the part needs a turn; UINT64_MAX: never. */
-    uint64_t (*wake_us)(struct kvapp_node *node);
-    /* Whether it has no open request. Otherwise a server that stops gives it a moment. */
-    bool (*is_drained)(const struct kvapp_node *node);
-    /* Ends its open requests: they were not executed, or their outcome is unknown. */
-    void (*stop)(struct kvapp_node *node);
-};
 
 static void send_snapshots(struct kvapp_node *node)
 {
@@ -95,30 +80,6 @@ static void free_deleted(struct kvapp_node *node)
     }
 }
 
-static void step_shards(struct kvapp_node *node)
-{
-    shards_step(node->front->shards);
-    slot_check_step(node->front);
-    if (node->front->shards->is_sharded) {
-        cpu_contention_step(node);
-    }
-}
-
-static uint64_t shards_wake_us(struct kvapp_node *node)
-{
-    return shards_next_us(node->front->shards);
-}
-
-static bool has_drained_shards(const struct kvapp_node *node)
-{
-    return shards_are_drained(node->front->shards);
-}
-
-static void stop_shards(struct kvapp_node *node)
-{
-    shards_stop(node->front->shards);
-}
-
 static const struct part parts[] = {
     /* receive */
     {.step = inputs_stored},
@@ -152,9 +113,7 @@ static const struct part parts[] = {
     {.step = waits_step, .wake_us = waits_next_us},
     {.step = user_changes_step, .stop = user_changes_stop},
     {.step = eviction_step},
-    {.step = script_runner_step,
-     .is_drained = script_runner_is_drained,
-     .stop = script_runner_stop},
+    {.slot = BEFORE_PROPOSAL},
     {.step = propose_batch, .wake_us = propose_expiry_us},
     {.step = reads_request_index},
     {.step = start_io, .wake_us = peers_next_us},
@@ -162,28 +121,27 @@ static const struct part parts[] = {
     {.step = apply},
     {.step = write_phases_step},
     {.step = level_step},
-    {.step = split_step, .wake_us = split_next_us},
+    {.slot = AFTER_APPLY},
     {.step = memory_update_limit},
     {.step = key_uses_step},
     {.step = eviction_applied},
     /* use state */
-    {.step = backups_step},
-    {.step = log_slots_step},
+    {.slot = BEFORE_SNAPSHOT},
     {.step = take_snapshot},
-    {.step = etcd_duties_step, .wake_us = etcd_duties_next_us},
+    {.slot = AFTER_SNAPSHOT},
     {.step = configured_settings_step},
     {.step = admin_reset_step},
     {.step = trust_step},
     {.step = trust_enforce_step},
     {.step = own_facts_step, .is_drained = own_facts_are_saved},
     {.step = activity_step, .wake_us = activity_next_us},
-    {.step = history_step},
+    {.slot = AFTER_ACTIVITY},
     {.step = free_deleted},
-    {.step = indexer_step, .is_drained = searches_none, .stop = searches_stop},
+    {.slot = BEFORE_READS},
     {.step = starved_reads_step},
     {.step = reads_reply_ready},
     {.step = replay_step},
-    {.step = linker_step},
+    {.slot = AFTER_READS},
     /* expire */
     {.step = pending_writes_expire, .is_drained = propose_is_drained, .stop = propose_stop},
     {.step = reads_expire, .is_drained = reads_none, .stop = reads_stop},
@@ -191,19 +149,9 @@ static const struct part parts[] = {
     {.is_drained = waits_is_drained, .stop = waits_stop}, /* Their commands have ended by now. */
     /* resume */
     {.step = protected_mode_step}, /* before the clients that have waited for the users */
-    {.step = step_shards,
-     .wake_us = shards_wake_us,
-     .is_drained = has_drained_shards,
-     .stop = stop_shards},
+    {.slot = RESUME_SERVERS},
     {.step = client_buffers_step, .wake_us = client_buffers_next_us},
-    {.step = redis_resume,
-     .wake_us = redis_next_us,
-     .is_drained = redis_is_drained,
-     .stop = redis_stop},
-    {.step = etcd_front_step,
-     .wake_us = etcd_front_next_us,
-     .is_drained = etcd_front_is_drained,
-     .stop = etcd_front_stop},
+    {.slot = RESUME_CLIENTS},
     {.step = front_resume, .wake_us = front_next_us, .is_drained = front_is_drained},
     {.step = inbound_resume},
     {.step = server_check_http_port},
@@ -244,7 +192,7 @@ static const struct part witness_parts[] = {
     {.step = disk_full_step},
     {.step = level_step},
     {.step = replay_step_witness},
-    {.step = split_step},
+    {.slot = WITNESS_AFTER_STORE},
     /* Refuse all requests. Empty read batches tell the witness whether it has caught up. */
     {.step = propose_batch, .stop = propose_stop},
     {.step = reads_request_index},
@@ -253,7 +201,7 @@ static const struct part witness_parts[] = {
     {.step = reads_expire, .stop = reads_stop},
     {.step = forward_expire, .stop = forward_stop}, /* for `kvapp reset-admin` */
     /* resume */
-    {.step = step_shards}, /* closes the links that it has refused */
+    {.slot = WITNESS_RESUME},
     {.step = client_buffers_step, .wake_us = client_buffers_next_us},
     {.step = front_resume, .wake_us = front_next_us, .is_drained = front_is_drained},
     {.step = inbound_resume},
@@ -279,7 +227,9 @@ __attribute__((always_inline)) static inline void step_all(struct kvapp_node *no
     /* A node that has failed may have a wrong state, so it must not answer reads from it. */
 #pragma GCC unroll 80
     for (size_t i = 0; i < table.count; i++) {
-        if (table.parts[i].step != NULL && node->shared.state != NODE_CLOSING) {
+        if (table.parts[i].slot != 0) {
+            features_step(node, table.parts[i].slot);
+        } else if (table.parts[i].step != NULL && node->shared.state != NODE_CLOSING) {
             table.parts[i].step(node);
         }
     }
@@ -288,7 +238,7 @@ __attribute__((always_inline)) static inline void step_all(struct kvapp_node *no
 __attribute__((always_inline)) static inline uint64_t first_wake_us(struct kvapp_node *node,
                                                                     struct table table)
 {
-    uint64_t wake_us = UINT64_MAX;
+    uint64_t wake_us = features_wake_us(node);
 #pragma GCC unroll 80
     for (size_t i = 0; i < table.count; i++) {
         if (table.parts[i].wake_us != NULL) {
@@ -321,14 +271,16 @@ bool parts_are_drained(const struct kvapp_node *node)
             return false;
         }
     }
-    return true;
+    return features_are_drained(node);
 }
 
 void parts_stop(struct kvapp_node *node)
 {
     const struct table table = node->config.is_witness ? of_witness : of_data_member;
     for (size_t i = 0; i < table.count; i++) {
-        if (table.parts[i].stop != NULL) {
+        if (table.parts[i].slot != 0) {
+            features_stop(node, table.parts[i].slot);
+        } else if (table.parts[i].stop != NULL) {
             table.parts[i].stop(node);
         }
     }

@@ -6,6 +6,7 @@
  * server becomes a member. If browsers block the HTTP port, as they do the default 10080, a second
  * port serves the same pages.
  */
+#include "base/fixed_text.h"
 #include "cluster/node.h"
 #include "cluster/peers/peers.h"
 #include "io/address.h"
@@ -393,6 +394,10 @@ static int open_ports(struct kvapp_node *node, char *error, size_t error_size)
          front_listen},
         {"etcd", etcd_address, "--etcd-port", "--listen", PORT_TRIES, front_listen_for_etcd},
     };
+    if (node->options.etcd_port != 0 && node->front->clients->gateway == NULL) {
+        return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                         "this server was built without etcd's API: remove --etcd-port");
+    }
     const size_t count = sizeof ports / sizeof ports[0] - (node->options.etcd_port == 0);
     struct server_state *server = node->server;
     for (; server->ports_open < count; server->ports_open++) {
@@ -401,7 +406,6 @@ static int open_ports(struct kvapp_node *node, char *error, size_t error_size)
             return err;
         }
     }
-    http_offer_tunnel(node);
     if (node->config.monitoring_host[0] == 0) {
         return 0;
     }

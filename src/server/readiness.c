@@ -8,8 +8,8 @@
 #include "server/connections/front.h"
 #include "server/logins/login.h"
 #include "server/protected_mode.h"
+#include "server/route.h"
 #include "server/server.h"
-#include "shards/shards.h"
 
 #include <inttypes.h>
 #include <stdio.h>

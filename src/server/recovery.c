@@ -8,10 +8,9 @@
 #include "cluster/copied_directory.h"
 #include "cluster/node.h"
 #include "cluster/peers/peers.h"
-#include "redis/connection.h"
 #include "server/connections/front.h"
+#include "server/route.h"
 #include "server/server.h"
-#include "shards/shards.h"
 
 #include "base/memory.h"
 #include "base/mutation.h"
@@ -87,7 +86,7 @@ static int start_raft(struct kvapp_node *node, const struct storage_recovered *r
     reads_start(&node->reads, io_random(node->io));
     forwards_start(node, io_random(node->io));
     waits_start(&node->waits, io_random(node->io));
-    prng_init(&node->front->redis->chance, io_random(node->io));
+    prng_init(&node->front->chance, io_random(node->io));
     int err = raft_new(&config, &state, shared_now_ms(&node->shared), &node->core.raft);
     free(runs);
     node->core.commit_index = restored->snapshot_index;
@@ -139,7 +138,7 @@ static void on_loaded(struct kvapp_node *node)
                             restored.snapshot_index == 0 && restored.lost_until == 0);
     }
     if (err == 0 && !node->config.is_witness && has_split(&memberships)) {
-        shards_expect_split(node->front->shards);
+        route_expect_split(node->front->shards);
     }
     free(memberships.logged);
     err = err != 0 ? err : quarantine_start(node, &restored);

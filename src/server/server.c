@@ -5,22 +5,13 @@
 #include "base/version.h"
 #include "cluster/node.h"
 #include "cluster/peers/peers.h"
-#include "console/dashboard/history.h"
-#include "console/dashboard/http_cluster.h"
-#include "etcd/etcd_front.h"
 #include "io/process.h"
-#include "native/native.h"
-#include "redis/connection.h"
-#include "redis/execute.h"
-#include "scripts/runner/script_runner.h"
-#include "search/indexer/indexer.h"
-#include "search/indexer/linker.h"
 #include "server/connections/front.h"
+#include "server/feature.h"
+#include "server/http_port/http_status.h"
 #include "server/logins/login.h"
-#include "server/metrics/table.h"
 #include "server/options.h"
 #include "server/protected_mode.h"
-#include "shards/shards.h"
 #include "store/commands/check.h"
 #include "store/encoding/command_row.h"
 
@@ -180,7 +171,7 @@ static struct client_totals measure_clients(const struct kvapp_node *node)
     struct client_totals totals = client_buffers_measure(node->front);
     totals.forwarded = peers_response_backlog(node->peers);
     totals.buffers +=
-        totals.forwarded + node->reads.starved.queue.size + pubsub_memory(node->front);
+        totals.forwarded + node->reads.starved.queue.size + features_client_memory(node->front);
     return totals;
 }
 
@@ -258,35 +249,12 @@ static bool read_free_space(const struct kvapp_node *node, uint64_t *ret_free)
     return io_disk_space(node->config.data_dir, ret_free, &size);
 }
 
-static void put_console_url(const struct kvapp_node *node, char ret_url[SHARD_URL_SIZE])
-{
-    if (node->config.proxy_host[0] != '\0' && node->front->http_address[0] != '\0') {
-        (void)snprintf(ret_url, SHARD_URL_SIZE, "%s", node->options.http_url);
-    } else {
-        (void)http_cluster_url(node->front, ret_url, SHARD_URL_SIZE);
-    }
-}
-
-static struct shards *make_shards(struct kvapp_node *node)
-{
-    return shards_new(&(struct shards_host){.node = node,
-                                            .io = node->io,
-                                            .config = &node->config,
-                                            .options = &node->options,
-                                            .trace = &node->trace,
-                                            .tls = &node->tls,
-                                            .put_console_url = put_console_url,
-                                            .on_publication = pubsub_shards_receive,
-                                            .on_link_closed = pubsub_shards_forget});
-}
-
 static void init_rooms(struct kvapp_node *node)
 {
     node->peers = peers_new(node);
     node->shared.io = node->io;
     node->shared.peers = node->peers;
     node->front = front_new(&(struct front){.node = node,
-                                            .statistics = &statistics_table,
                                             .io = node->io,
                                             .scheduler = &node->shared.scheduler,
                                             .config = &node->config,
@@ -297,28 +265,21 @@ static void init_rooms(struct kvapp_node *node)
                                             .loans = &node->machine.loans,
                                             .latency = &node->latency,
                                             .peers = node->peers,
-                                            .shards = make_shards(node),
                                             .reports = &node->peers->reports,
                                             .histories = &node->peers->histories,
                                             .witness_metrics = &node->peers->witness_metrics,
                                             .stop = kvapp_node_stop});
-    port_add_protocol(node->front->clients, &native_protocol);
-    redis_server_init(node->front);
-    etcd_front_init(node->front);
-    indexer_init(node, node->server->owns_io ? io_random(node->io) : io_wall_ms(node->io));
-    script_runner_init(node, node->server->owns_io ? io_busy_us : NULL);
-    node->shared.checked_users = &node->front->users->accounts.digest;
-    observers_add_all(node);
-    node->peers->reports.write_own = http_cluster_write_own;
-    node->peers->histories.write_own = history_write_own;
+    node->peers->reports.write_own = http_status_write_report;
     node->peers->witness_metrics.write_own = statistics_write_metrics;
     if (node->server->owns_io) {
         node->front->process = io_process;
         node->small_disk.read_space = read_free_space;
         node->front->process_start_ms = io_process_start_ms();
-        node->front->redis->busy_us = io_busy_us;
+        node->front->busy_us = io_busy_us;
         limit_clients(node);
     }
+    features_init(node);
+    node->shared.checked_users = &node->front->users->accounts.digest;
 }
 
 static void free_parts(struct kvapp_node *node)
@@ -326,12 +287,7 @@ static void free_parts(struct kvapp_node *node)
     quarantine_done(node);
     log_done(&node->log);
     if (node->peers != NULL) {
-        etcd_front_done(node->front);
-        script_runner_done(node);
-        linker_done(node);
-        indexer_done(node);
-        redis_server_done(node->front);
-        shards_free(node->front->shards);
+        features_done(node);
         front_free(node->front);
         peers_free(node->peers);
     }

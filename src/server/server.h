@@ -11,7 +11,6 @@
 #include "server/defragment.h"
 #include "server/readiness.h"
 #include "server/trust.h"
-#include "shards/cpu_contention.h"
 
 struct kvapp_node_options;
 
@@ -38,7 +37,6 @@ struct server_state {
     struct configured_settings configured;
     struct admin_reset admin_reset;
     struct trust trust;
-    struct cpu_contention cpu_contention;
     struct defragment defragment;
     struct readiness readiness;
 };
@@ -50,9 +48,6 @@ int node_new_on(struct io *io, const struct kvapp_node_options *options, char *e
 
 /* ---- last_admin.c ---- */
 void last_admin_step(struct kvapp_node *node);
-
-/* ---- observers.c ---- */
-void observers_add_all(struct kvapp_node *node);
 
 /* ---- parts.c: each function calls the matching hook of every part ---- */
 void parts_step(struct kvapp_node *node);

@@ -5,10 +5,10 @@
 #include "cluster/peers/peers.h"
 #include "cluster/protections/differences.h"
 #include "cluster/protections/recorded.h"
-#include "etcd/auth/login_etcd.h"
 #include "server/connections/front.h"
+#include "server/logins/acl_rights.h"
+#include "server/route.h"
 #include "server/server.h"
-#include "shards/shards.h"
 #include "store/commands/call.h"
 #include "store/records/trust.h"
 
@@ -71,7 +71,7 @@ static void submit(struct kvapp_node *node, struct slice arguments)
     const struct command call = command_call(call_row(TRUST_NUMBER), 0, arguments);
     if (!trust->is_submitting) {
         trust->is_submitting = true;
-        shards_submit_own(node->front->shards, (struct request){.caller = &trust->caller}, &call);
+        route_submit_own(node->front->shards, (struct request){.caller = &trust->caller}, &call);
     }
 }
 

@@ -7,11 +7,9 @@
 #include "base/amounts.h"
 #include "cluster/node.h"
 #include "cluster/peers/peers.h"
-#include "search/indexer/indexer.h"
-#include "search/indexer/linker.h"
 #include "server/connections/front.h"
+#include "server/feature.h"
 #include "server/server.h"
-#include "shards/shards.h"
 
 enum {
     TOGETHER_US = 100, /* Requests that arrive within this time of each other share a turn. */
@@ -38,12 +36,11 @@ void server_close(struct kvapp_node *node)
         parts_stop(node);
         admin_stop(node);
     }
-    linker_stop(node);
-    indexer_stop(node);
+    features_cancel(node);
     snapshot_stop(node);
     snapshot_receive_stop(node);
     front_close(node->front);
-    shards_close(node->front->shards);
+    features_close(node);
     peers_stop(node->peers);
     inbound_stop(node->peers);
     if (node->ended_err == KV_ERR_DIVERGED) {
@@ -78,8 +75,7 @@ static bool is_closed(const struct kvapp_node *node)
 {
     return node->core.storage == NULL && front_is_closed(node->front) &&
            list_empty(&node->peers->inbound) && peers_closed(node->peers) &&
-           shards_are_closed(node->front->shards) && linker_is_closed(node) &&
-           indexer_is_closed(node) && own_facts_are_closed(&node->facts);
+           features_are_closed(node) && own_facts_are_closed(&node->facts);
 }
 
 void kvapp_node_stop(struct kvapp_node *node)
@@ -174,7 +170,7 @@ void node_turn(struct kvapp_node *node)
         parts_step(node);
     }
     peers_flush(node->peers);
-    shards_flush(node->front->shards);
+    features_flush(node);
     front_flush(node->front);
     if (node->membership.removed && node->shared.state == NODE_SERVING) {
         membership_end(node);

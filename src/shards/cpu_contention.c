@@ -21,9 +21,8 @@ bool cpu_contention_sample(struct cpu_contention *contention, uint64_t now_us,
     return 100 * ran_us >= BUSY_PERCENT_MIN * period_us && 2 * waited_us >= ran_us;
 }
 
-void cpu_contention_step(struct kvapp_node *node)
+void cpu_contention_step(struct cpu_contention *contention, struct kvapp_node *node)
 {
-    struct cpu_contention *contention = &node->server->cpu_contention;
     const uint64_t now_us = io_now_us(node->io);
     /* A simulated server must not depend on the real scheduler. */
     if (node->server->owns_io && node_leads(node) && now_us >= contention->sampled_us + PERIOD_US) {

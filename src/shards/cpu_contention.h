@@ -22,6 +22,6 @@ bool cpu_contention_sample(struct cpu_contention *contention, uint64_t now_us,
                            struct io_scheduling sample);
 
 /* Call it once a turn in a shard's server. */
-void cpu_contention_step(struct kvapp_node *node);
+void cpu_contention_step(struct cpu_contention *contention, struct kvapp_node *node);
 
 #endif

@@ -5,6 +5,8 @@
 #include "server/feature.h"
 #include "shards/shard_health.h"
 #include "shards/shards.h"
+#include "shards/shards_front.h"
+#include "shards/split/split.h"
 #include "store/feature.h"
 
 static const struct store_feature shards_store_feature = {};
@@ -24,6 +26,24 @@ static const struct feature shards_feature = {
     .cluster = &shards_cluster_feature,
     .commands = shards_front_rows,
     .redis_hooks = &shards_hooks,
+    .init = shards_front_init,
+    .done = shards_front_done,
+    .close = shards_front_close,
+    .is_closed = shards_front_is_closed,
+    .parts = {{AFTER_APPLY, .step = split_step, .wake_us = split_next_us},
+              {RESUME_SERVERS, shards_front_step, shards_front_next_us, shards_front_is_drained,
+               shards_front_stop},
+              {WITNESS_AFTER_STORE, .step = split_step},
+              {WITNESS_RESUME,
+               .step = shards_front_step}}, /* closes the links that it has refused */
+    .flush = shards_front_flush,
+    .route = {.expect_split = shards_expect_split,
+              .refresh = shards_refresh,
+              .admit = shards_admit,
+              .explain_move = shards_explain_move,
+              .submit = shards_front_submit,
+              .submit_own = shards_submit_own},
+    .statistics = &shards_statistics,
 };
 
 #endif

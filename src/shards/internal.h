@@ -6,7 +6,9 @@
 #include "cluster/interface/view.h"
 #include "io/send_buffer.h"
 #include "search/fan_out/search.h"
+#include "shards/cpu_contention.h"
 #include "shards/shards.h"
+#include "shards/split/split.h"
 #include "store/slots/records.h"
 #include "wire/native_frames/frame_reader.h"
 
@@ -95,6 +97,8 @@ struct shard_server {
 
     struct shard_searches searches;
 
+    struct split split;
+    struct cpu_contention cpu_contention;
     struct user_copy copy;
     struct caller changes_caller;
     struct list changes;

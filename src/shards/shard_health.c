@@ -6,6 +6,7 @@
 #include "redis/replicas/replication.h"
 #include "server/connections/front.h"
 #include "shards/overview.h"
+#include "shards/split/split.h"
 
 enum { REMEDY_SIZE_MAX = 160 };
 
@@ -107,9 +108,4 @@ bool shard_health_check(const struct kvapp_node *node, struct health *health)
         check_all(node, health);
     }
     return shards->obstacle == NULL;
-}
-
-bool server_is_sharded(const struct kvapp_node *node)
-{
-    return node->front->shards->is_sharded;
 }

@@ -11,7 +11,4 @@ struct kvapp_node;
 /* The hook `check_health` of cluster/feature.h. */
 bool shard_health_check(const struct kvapp_node *node, struct health *health);
 
-/* Whether this server belongs to a shard. */
-bool server_is_sharded(const struct kvapp_node *node);
-
 #endif

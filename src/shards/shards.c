@@ -33,7 +33,7 @@ void shards_free(struct shards *shards)
     caller_done(&server->searches.merge_caller);
     caller_done(&server->searches.part_caller);
     caller_done(&server->searches.drop_caller);
-    split_done(&shards->split);
+    split_done(&server_of(shards)->split);
     free(shards->directory);
     free(server);
 }

@@ -9,8 +9,7 @@
 #include "cluster/config.h"
 #include "cluster/interface/submit.h"
 #include "cluster/tls.h"
-#include "shards/split/split.h"
-#include "store/encoding/shard_directory.h"
+#include "server/route.h"
 #include "wire/peer_frames/shards.h"
 
 struct send_buffer;
@@ -31,32 +30,16 @@ struct shards_host {
     void (*on_link_closed)(struct kvapp_node *node, uint64_t link);
 };
 
-struct shards {
-    bool is_sharded; /* by the option --shard, or by the replicated state */
-    unsigned number; /* of this shard */
-    /* Why this shard serves no keys, with the remedy; NULL: it does. */
-    const char *obstacle;
-    /* Whether the obstacle will probably end in a moment, so that a request should wait. */
-    bool is_obstacle_brief;
-    /* NULL unless this cluster was assembled. It may be newer than the replicated one. */
-    struct shard_directory *directory;
-    bool lacks_users;     /* Another shard has newer users, or may have: user_copy.c */
-    uint64_t slot_losses; /* how often a split has taken slots from this shard since the start */
-    struct split split;
-};
-
-/* ---- src/server ---- */
+/* ---- shards_front.c ---- */
 
 struct shards *shards_new(const struct shards_host *host);
 void shards_free(struct shards *shards);
 
-/* The log has a split, so a server without --shard must not pass for a cluster without shards while
- * it replays that log. */
+/* `struct route_hooks` describes this and the other functions of the same names. */
 void shards_expect_split(struct shards *shards);
 
 /* Follows the replicated state. Call it in each turn, after entries were applied. */
 void shards_step(struct shards *shards);
-/* Reads the directory of the state now, for a request that a split has overtaken. */
 void shards_refresh(struct shards *shards);
 /* Sends what the turn has produced. */
 void shards_flush(struct shards *shards);
@@ -75,22 +58,8 @@ bool shards_are_closed(const struct shards *shards);
 
 /* ---- requests: admission.c, changes.c, queries.c ---- */
 
-enum { SHARD_SENTENCE_SIZE = 512 };
-
-/* Why a native request is refused. */
-struct shard_refusal {
-    struct result result;
-    char sentence[SHARD_SENTENCE_SIZE];
-    struct buf directory; /* the data of the result, which the caller frees */
-};
-
-/* Checks whether this shard executes a native request. `addressed` is 1 plus the shard for which
- * the client has meant it, or 0. Otherwise fills the refusal, whose result and buffer must be
- * zeroed. */
 bool shards_admit(const struct shards *shards, const struct command *command, unsigned addressed,
                   struct shard_refusal *ret_refusal);
-
-/* Fills a zeroed refusal for a request that was admitted, but has ended with KV_ERR_WRONG_SHARD. */
 void shards_explain_move(struct shards *shards, struct shard_refusal *ret_refusal);
 
 /* As submit_anywhere, for a client's command that changes the users or settings of an assembled
@@ -98,8 +67,6 @@ void shards_explain_move(struct shards *shards, struct shard_refusal *ret_refusa
 void shards_submit_change(struct shards *shards, const struct request *request,
                           struct slice command, const char *user);
 
-/* As submit_own, for a command that may change the users or settings. It ends when this shard has
- * the change. It also works in a cluster without shards. */
 void shards_submit_own(struct shards *shards, struct request request,
                        const struct command *command);
 

@@ -18,11 +18,10 @@ enum slot_check_mode slot_check_mode(const struct front *front)
 
 void slot_check_step(struct front *front)
 {
-    struct slot_check *check = &front->slot_check;
     /* A server that installs a snapshot has no keys for a while, but must keep its findings. */
     if (view_keys(front->node) != NULL &&
-        check->is_on != (slot_check_mode(front) != SLOT_CHECK_OFF)) {
-        check->is_on = !check->is_on;
+        front->shards->checks_slots != (slot_check_mode(front) != SLOT_CHECK_OFF)) {
+        front->shards->checks_slots = !front->shards->checks_slots;
         slot_check_reset(front);
     }
 }
@@ -36,9 +35,9 @@ static void free_findings(struct slot_check *check)
 
 void slot_check_reset(struct front *front)
 {
-    free_findings(&front->slot_check);
-    front->slot_check.period++;
-    front->slot_check.since_ms = front_now_ms(front);
+    free_findings(front->slot_check);
+    front->slot_check->period++;
+    front->slot_check->since_ms = front_now_ms(front);
 }
 
 void slot_check_done(struct slot_check *check)
@@ -106,9 +105,10 @@ static struct slot_finding *find_or_add(struct buf *table, const struct slot_sou
 
 void slot_check_count(struct front *front, uint16_t problems, const struct slot_source *source)
 {
-    struct slot_check *check = &front->slot_check;
+    struct slot_check *check = front->slot_check;
     slot_check_step(front); /* The setting may have changed in this turn. */
-    for (enum slot_problem problem = 0; problem < SLOT_PROBLEMS && check->is_on; problem++) {
+    for (enum slot_problem problem = 0; problem < SLOT_PROBLEMS && front->shards->checks_slots;
+         problem++) {
         if ((problems & slot_problem_bit(problem)) != 0) {
             struct slot_finding *finding = find_or_add(&check->findings[problem], source);
             finding->count++;
@@ -130,7 +130,7 @@ static struct slot_finding *oldest_of(const struct buf *table)
 
 void slot_check_add_asker(struct front *front, const struct slot_source *source)
 {
-    struct buf *askers = &front->slot_check.askers;
+    struct buf *askers = &front->slot_check->askers;
     struct slot_finding *asker = find(askers, source);
     if (asker == NULL) {
         asker = count_of(askers) < SLOT_ASKERS_MAX ? fill(buf_extend(askers, sizeof *asker), source)
@@ -142,7 +142,7 @@ void slot_check_add_asker(struct front *front, const struct slot_source *source)
 
 bool slot_check_has_asker(const struct front *front, const struct slot_source *source)
 {
-    return find(&front->slot_check.askers, source) != NULL;
+    return find(&front->slot_check->askers, source) != NULL;
 }
 
 /* ---- native requests ---- */

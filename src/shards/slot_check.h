@@ -37,7 +37,6 @@ struct slot_finding {
 };
 
 struct slot_check {
-    bool is_on;      /* as of the last turn, for the native front */
     uint32_t period; /* changes whenever counting starts again; 0: it never has */
     uint64_t since_ms;
     uint64_t failure_count;             /* findings with SLOT_FAILS since the process started */

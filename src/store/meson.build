@@ -103,6 +103,7 @@ store_sources = store_row_sources + files(
     'users/command_set.c',
     'users/describe.c',
     'users/foreign.c',
+    'users/key_rules.c',
     'users/login_throttle.c',
     'users/prepare.c',
     'users/redis_commands.c',

@@ -53,7 +53,8 @@ ARROWS = {
     **{state: ["store", "wire"] + STATES[:at] for at, state in enumerate(STATES) if at > 0},
 
     "client": ["io", "store", "wire"],
-    "tools": CORE + FEATURES + ["client"],
+    "tools": CORE + FEATURES[:-1] + ["client"],
+    "console/proxy": CORE + FEATURES + ["client", "tools"],  # `kvapp console`
     "sim": CORE + FEATURES + ["client", "tools"],
     "": CORE + FEATURES + ["client", "tools", "sim"],  # main.c
 }
@@ -84,7 +85,7 @@ SHARED_VARIABLES = ("src/io/resolver.c: static _Atomic uint64_t threads",
                     "src/base/pause.c: thread_local struct pausing pausing = {}")
 
 # Files over FILE_LINES_MAX, each with the reason.
-LONG_FILES = {"src/server/metrics/table.c": "one table"}
+LONG_FILES = {}
 
 # The rows of the table of options. They are included twice, so they have no include guard.
 OPTION_ROWS = ("src/config/server_options.h", "src/config/tool_options.h")
@@ -107,8 +108,7 @@ SYSTEM = """open openat creat close read write pread pwrite readv writev preadv 
     execve execvp kill signal sigaction time clock gettimeofday clock_gettime nanosleep usleep sleep
     getrandom getentropy getenv setenv""".split()
 PROGRAM_FILES = ("src/main.c", "src/static_program.", "src/config/", "src/tools/", "src/sim/cli/",
-                 "src/sim/viewer/web/", "src/server/process/", "src/console/proxy/",
-                 "src/shards/supervisor.")
+                 "src/sim/viewer/web/", "src/server/process/", "src/console/proxy/")
 # The simulator runs these, although they are among the tools.
 REPLAY_FILES = tuple("src/tools/history/%s." % name
                      for name in ("archive_object", "history", "moment"))

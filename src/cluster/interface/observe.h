@@ -1,6 +1,6 @@
 /*
  * Notifications about applied entries. Every observer gets each entry once, in log order, unless a
- * snapshot replaces it. src/server/observers.c has the table of a server's observers.
+ * snapshot replaces it. A feature adds its observers when the server starts.
  *
  *     the entry is applied ─► before_reply ─► its client gets the reply ─► after_reply
  */

@@ -135,7 +135,10 @@ int reports_take_request(struct kvapp_node *node, uint64_t from, struct slice pa
         return err;
     }
     struct buf text = {0};
-    reports_for(node, tag)->write_own(node->front, &text);
+    const struct reports *reports = reports_for(node, tag);
+    if (reports->write_own != NULL) {
+        reports->write_own(node->front, &text);
+    }
     const struct report_response response = {.tag = tag, .report = buf_slice(&text)};
     report_response_encode(&response, send_buffer_begin(out));
     send_buffer_end(out);

@@ -7,9 +7,9 @@
 #include "console/browse/ticket.h"
 #include "console/sessions.h"
 #include "io/address.h"
-#include "native/login_native.h"
 #include "server/connections/front.h"
 #include "server/http_port/http_host.h"
+#include "server/logins/login_native.h"
 #include "shards/shards.h"
 #include "wire/http/http_request.h"
 

@@ -7,13 +7,13 @@
 #include "base/json.h"
 #include "base/number.h"
 #include "console/browse/reply.h"
-#include "redis/state/key_rules.h"
 #include "search/index_access.h"
 #include "search/state/definitions/schema.h"
 #include "server/connections/front.h"
 #include "server/logins/login.h"
 #include "store/commands/call.h"
 #include "store/encoding/reply_value.h"
+#include "store/users/key_rules.h"
 
 #include <inttypes.h>
 #include <stdio.h>

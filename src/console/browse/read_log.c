@@ -1,6 +1,7 @@
 #include "console/browse/read_log.h"
 
 #include "base/memory.h"
+#include "console/site.h"
 #include "io/address.h"
 #include "server/connections/front.h"
 #include "store/users/user.h"
@@ -23,10 +24,10 @@ struct recent_reads {
 /* Returns whether the record is new, and remembers it if so. */
 static bool is_new(struct front *front, struct slice identity)
 {
-    if (front->recent_reads == NULL) {
-        front->recent_reads = memory_new(1, sizeof *front->recent_reads);
+    if (front->console->recent_reads == NULL) {
+        front->console->recent_reads = memory_new(1, sizeof *front->console->recent_reads);
     }
-    struct recent_reads *recent = front->recent_reads;
+    struct recent_reads *recent = front->console->recent_reads;
     const uint64_t now_ms = front_now_ms(front);
     char hash[PASSWORD_HASH_SIZE + 1];
     password_hash(identity, hash);

@@ -13,10 +13,10 @@
 #include "console/browse/admission.h"
 #include "console/dashboard/http_shards.h"
 #include "console/sessions.h"
-#include "native/login_native.h"
 #include "server/connections/front.h"
 #include "server/http_port/http_pages.h"
 #include "server/logins/login.h"
+#include "server/logins/login_native.h"
 #include "wire/http/http_request.h"
 
 #include <inttypes.h>

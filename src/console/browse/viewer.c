@@ -1,7 +1,7 @@
 #include "console/browse/viewer.h"
 
-#include "etcd/auth/login_etcd.h"
 #include "server/connections/front.h"
+#include "server/logins/acl_rights.h"
 #include "server/logins/keyspaces.h"
 #include "server/logins/login.h"
 #include "store/commands/command_table.h"

@@ -4,6 +4,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "cluster/peers/reports.h"
+#include "console/site.h"
 #include "server/connections/front.h"
 #include "server/metrics/statistics.h"
 
@@ -45,12 +46,12 @@ struct sample_history {
 static void measure_latency(const struct front *front, struct sample *sample)
 {
     const struct histogram *all = view_stats(front->node).write_durations;
-    if (all == NULL || front->history == NULL) {
+    if (all == NULL || front->console->history == NULL) {
         return;
     }
     struct histogram *recent = histogram_new(HISTOGRAM_COARSE);
     histogram_merge(recent, all);
-    histogram_subtract(recent, front->history->writes);
+    histogram_subtract(recent, front->console->history->writes);
     sample->values[COLUMN_WRITE_P50] = histogram_percentile(recent, 500);
     sample->values[COLUMN_WRITE_P99] = histogram_percentile(recent, 990);
     free(recent);
@@ -71,18 +72,18 @@ static struct sample measure(struct front *front)
 void history_step(struct kvapp_node *node)
 {
     struct front *front = front_of(node);
-    if (front->history == NULL || front_now_ms(front) >= front->history->due_ms) {
+    if (front->console->history == NULL || front_now_ms(front) >= front->console->history->due_ms) {
         history_add_sample(front);
     }
 }
 
 void history_add_sample(struct front *front)
 {
-    if (front->history == NULL) {
-        front->history = memory_new(1, sizeof *front->history);
-        front->history->writes = histogram_new(HISTOGRAM_COARSE);
+    if (front->console->history == NULL) {
+        front->console->history = memory_new(1, sizeof *front->console->history);
+        front->console->history->writes = histogram_new(HISTOGRAM_COARSE);
     }
-    struct sample_history *history = front->history;
+    struct sample_history *history = front->console->history;
     history->due_ms = front_now_ms(front) + HISTORY_PERIOD_MS;
     history->samples[history->count % HISTORY_SAMPLES_MAX] = measure(front);
     history->count++;
@@ -114,7 +115,7 @@ static void put_sample(const struct sample *sample, struct buf *out)
 /* Each member names its own columns, because members of different versions may disagree. */
 void history_write_own(struct front *front, struct buf *out)
 {
-    const uint64_t count = front->history == NULL ? 0 : front->history->count;
+    const uint64_t count = front->console->history == NULL ? 0 : front->console->history->count;
     const struct sample now = measure(front);
     buf_put_u8(out, '{');
     json_put_number(out, "id", front->config->id);
@@ -124,7 +125,7 @@ void history_write_own(struct front *front, struct buf *out)
     }
     buf_print(out, "],\"samples\":[");
     for (uint64_t n = minus(count, HISTORY_SAMPLES_MAX); n < count; n++) {
-        put_sample(&front->history->samples[n % HISTORY_SAMPLES_MAX], out);
+        put_sample(&front->console->history->samples[n % HISTORY_SAMPLES_MAX], out);
         buf_put_u8(out, ',');
     }
     put_sample(&now, out);

@@ -4,13 +4,13 @@
  */
 #include "base/protobuf.h"
 #include "base/secret.h"
-#include "etcd/auth/login_etcd.h"
 #include "etcd/auth/token.h"
 #include "etcd/auth/token_expiry.h"
 #include "etcd/rights.h"
 #include "etcd/services.h"
 #include "etcd/state/keyspace.h"
 #include "server/connections/front.h"
+#include "server/logins/acl_rights.h"
 #include "store/users/user.h"
 
 /* the fields of requests and responses */

@@ -19,7 +19,7 @@ static uint32_t known_port(const struct front *front, uint64_t id)
     return id == front->config->id ? front->options->etcd_port : 0;
 }
 
-/* A report is JSON (http_cluster_write_own). The name cannot be within a string there, where its
+/* A report is JSON (http_status_put_report). The name cannot be within a string there, where its
  * quotes would be escaped. */
 static uint32_t reported_port(struct slice report)
 {

@@ -13,10 +13,6 @@ enum {
     ETCD_KEY_SIZE_MAX = LIMIT(4000, 500),  /* bytes of a key to put; a zero byte counts twice */
     ETCD_OPERATIONS_MAX = LIMIT(128, 8),   /* compares, and operations of each branch of a Txn */
     ETCD_TXN_WRITES_MAX = LIMIT(4096, 16), /* puts and deletes of a Txn with all nested ones */
-
-    /* From feature level 8 on, options can raise the limits up to these. */
-    ETCD_LARGE_OPERATIONS_MAX = LIMIT(128 * 1024, 64),
-    ETCD_LARGE_REQUEST_SIZE_MAX = LIMIT(32 * 1024 * 1024, 16 * 1024),
 };
 
 enum etcd_kind {

@@ -2,8 +2,9 @@
 #include "redis/client_state/cmd_client.h"
 
 #include "base/number.h"
-#include "etcd/auth/login_etcd.h"
 #include "server/connections/front.h"
+#include "server/feature.h"
+#include "server/logins/login.h"
 
 /* Which clients to end. NULL stands for any text. */
 struct filter {
@@ -40,8 +41,9 @@ static bool read_user(const struct handler_call *call, const struct slice *name,
                       struct filter *filter)
 {
     filter->user = name;
-    if (accounts_find(&call->front->users->accounts, *name) == NULL &&
-        !etcd_user_may_exist(call->front, *name)) {
+    const struct map *map = view_map(call->front->node); /* NULL: it cannot be read now */
+    if (accounts_find(&call->front->users->accounts, *name) == NULL && map != NULL &&
+        !features_have_own_user(map, *name)) {
         return WITH_ERROR(false, call->writer, "ERR No such user '%.*s'", SLICE_ARGS(*name));
     }
     return true;

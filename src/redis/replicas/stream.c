@@ -223,7 +223,7 @@ const struct observer replication_observer = {.before_reply = on_applied};
 void replication_id_choose(struct front *front, char ret_id[SOURCE_ID_SIZE + 1])
 {
     for (size_t i = 0; i < SOURCE_ID_SIZE; i++) {
-        ret_id[i] = "0123456789abcdef"[prng_next(&front->redis->chance) % 16];
+        ret_id[i] = "0123456789abcdef"[prng_next(&front->chance) % 16];
     }
     ret_id[SOURCE_ID_SIZE] = '\0';
     replication_id_mark(front, ret_id);

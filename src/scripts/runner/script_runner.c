@@ -30,6 +30,7 @@
 #include "scripts/runner/runner.h"
 #include "search/state/aggregate/cursors.h"
 #include "search/state/index/engine.h"
+#include "server/connections/front.h"
 #include "server/logins/login.h"
 #include "store/commands/call.h"
 #include "store/executor/executor.h"
@@ -479,7 +480,7 @@ bool script_runner_may_continue(const struct kvapp_node *node)
            node->scripts->next_index == raft_last_index(node->core.raft) + 1;
 }
 
-void script_runner_init(struct kvapp_node *node, uint64_t (*busy_us)(void))
+void script_runner_init(struct kvapp_node *node)
 {
     static const struct task_kind kind = {
         .name = "a script", .holds_log = true, .run = run_all, .on_pause_point = pause_command};
@@ -491,7 +492,7 @@ void script_runner_init(struct kvapp_node *node, uint64_t (*busy_us)(void))
     runner->task.pauser.claim_memory = claim_memory;
     script_logging_init(runner);
     node_search(node)->defer_script = deferred_scripts_await_index;
-    runner->interpreter.busy_us = busy_us;
+    runner->interpreter.busy_us = node->front->busy_us;
     lua_interpreter_reserve(&runner->interpreter, (struct lua_limit){limit_lua, runner});
 }
 

@@ -7,9 +7,8 @@
 struct resp_writer;
 struct script_state;
 
-/* Call it after the Redis front and the search engine exist. `busy_us` is as in struct
- * lua_interpreter. */
-void script_runner_init(struct kvapp_node *node, uint64_t (*busy_us)(void));
+/* Call it after the Redis front and the search engine exist. */
+void script_runner_init(struct kvapp_node *node);
 void script_runner_done(struct kvapp_node *node);
 
 /* See struct runner_hooks in cluster/feature.h. */

@@ -4,7 +4,6 @@
 #include "base/limits.h"
 #include "base/mutation.h"
 #include "base/prefault.h"
-#include "redis/state/key_rules.h"
 #include "redis/state/message_limit.h"
 #include "redis/state/request_slots.h"
 #include "redis/state/translate.h"
@@ -15,6 +14,7 @@
 #include "store/executor/executor.h"
 #include "store/executor/fork_notes.h"
 #include "store/kv/kv.h"
+#include "store/users/key_rules.h"
 
 /* Work is counted as in store/executor/work_budget.h. */
 enum {

@@ -5,6 +5,7 @@
 #include "server/connections/front.h"
 #include "server/connections/gate.h"
 #include "server/connections/protocol_choice.h"
+#include "server/feature.h"
 #include "server/logins/certificates.h"
 #include "wire/native_frames/frame_reader.h"
 
@@ -59,8 +60,6 @@ void connection_abort(struct client_connection *connection)
     waits_give_up(&connection->caller);
     send_buffer_clear(&connection->out);
     read_ahead_clear(connection);
-    backup_lost(connection);
-    log_slots_lost(connection);
     if (connection->protocol != NULL && connection->protocol->lost != NULL) {
         connection->protocol->lost(connection);
     }
@@ -485,7 +484,7 @@ void front_resume(struct kvapp_node *node)
 void front_flush(struct front *front)
 {
     flush_all(front->clients);
-    native_stats_end_turn(front);
+    features_on_replies_sent(front);
     if (front->http != NULL) {
         resume_all(front->http);
         flush_all(front->http);

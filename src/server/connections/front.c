@@ -2,7 +2,6 @@
 #include "server/connections/front.h"
 
 #include "base/memory.h"
-#include "console/dashboard/history.h"
 #include "io/process.h"
 #include "server/connections/activity.h"
 
@@ -27,6 +26,28 @@ struct io_process front_process(const struct front *front)
     return process;
 }
 
+void memory_use(const struct front *front, struct memory_use *ret_use)
+{
+    const struct io_process process = front_process(front);
+    struct io_memory memory;
+    io_memory(front->io, &memory);
+    const uint64_t dataset = kv_memory(view_keys(front->node));
+    const uint64_t data = dataset + memory_of_indexes(front->memory);
+    const uint64_t reusable =
+        memory_reusable(front->memory, process.memory, data + front->memory->beside_state);
+    *ret_use = (struct memory_use){
+        .used = process.memory > reusable + data ? process.memory - reusable : data,
+        .dataset = dataset,
+        .resident = process.memory,
+        .peak = process.memory_peak,
+    };
+    for (size_t i = 0; i < memory.limit_count; i++) {
+        if (memory.limits[i].kind == IO_MEMORY_MACHINE) {
+            ret_use->machine = memory.limits[i].size;
+        }
+    }
+}
+
 struct command_counts front_count_commands(const struct front *front)
 {
     struct command_counts counts = {0};
@@ -42,8 +63,7 @@ struct front *front_new(const struct front *process)
     *front = *process;
     front->clients = port_new(front);
     client_index_init(&front->client_index);
-    backups_init(front);
-    log_slots_init(front);
+    front->shards = &front->no_shards;
     return front;
 }
 
@@ -51,16 +71,9 @@ void front_free(struct front *front)
 {
     CHECK(front_is_closed(front));
     client_index_done(&front->client_index);
-    backups_done(front);
-    log_slots_done(front);
-    native_stats_done(&front->native_stats);
     audit_done(&front->audit);
-    slot_check_done(&front->slot_check);
     activity_free(front->activity);
-    sample_history_free(front->history);
     buf_done(&front->counters_at_reset);
-    free(front->recent_reads);
-    free(front->console_sessions);
     free(front->clients);
     free(front->http);
     free(front);

@@ -4,6 +4,7 @@
 #ifndef SERVER_CONNECTIONS_FRONT_H
 #define SERVER_CONNECTIONS_FRONT_H
 
+#include "base/prng.h"
 #include "base/trace.h"
 #include "cluster/config.h"
 #include "cluster/interface/observe.h"
@@ -12,13 +13,10 @@
 #include "cluster/latency_monitor.h"
 #include "cluster/memory/account.h"
 #include "cluster/tls.h"
-#include "native/backup.h"
-#include "native/log.h"
-#include "native/native_stats.h"
 #include "server/connections/audit.h"
 #include "server/connections/client_buffers.h"
 #include "server/connections/connections.h"
-#include "shards/slot_check.h"
+#include "server/route.h"
 
 struct io_process;
 
@@ -78,7 +76,6 @@ struct front {
     struct loans *loans;
     struct latency_monitor *latency;
     struct peers *peers;                   /* for cluster/peers/messages.h */
-    struct shards *shards;                 /* shards/shards.h */
     struct reports *reports;               /* of the other members, for /cluster */
     struct reports *histories;             /* the same for /history */
     struct reports *witness_metrics;       /* the same for /metrics */
@@ -86,30 +83,33 @@ struct front {
     /* io_process, or NULL in the simulator, where the process is not this server */
     void (*process)(struct io_process *ret_process);
     uint64_t process_start_ms; /* io_process_start_ms */
+    uint64_t (*busy_us)(void); /* io_busy_us, or NULL like `process` */
 
     struct port *clients;
     /* The HTTP port has connections of its own, so that monitoring works when no client can
      * connect. NULL: there is none. */
     struct port *http;
     char http_address[ADDRESS_SIZE_MAX + 16]; /* where browsers find it; "" if there is none */
-    char browse_ticket[33];                   /* console/browse/ticket.h */
-    struct recent_reads *recent_reads;        /* console/browse/read_log.h; NULL until first used */
-    struct console_session *console_sessions; /* console/sessions.h; NULL until the first login */
 
     struct client_index client_index;
     struct client_buffers buffers;
     struct audit audit;
-    struct slot_check slot_check;
-    struct activity *activity;      /* NULL while the activity report is not being polled */
-    struct sample_history *history; /* NULL before the first turn */
-    const struct statistics_table *statistics;
+    struct prng chance;           /* for the random choices of commands; seeded when Raft starts */
+    struct activity *activity;    /* NULL while the activity report is not being polled */
     struct buf counters_at_reset; /* saved by CONFIG RESETSTAT: statistics.c */
     struct users *users;
-    struct native_stats native_stats;
-    struct backup backups[BACKUPS_MAX];
-    struct log_slot log_slots[LOG_SLOTS];
+    char browse_ticket[33]; /* lets a local client open the console; "": there is none */
+
+    struct shards *shards; /* never NULL: it points to `no_shards` without that feature */
+    struct shards no_shards;
+    const struct http_site *site; /* what the console adds to the HTTP port, or NULL */
+
+    /* The state of each feature, which only that feature reads. */
+    struct native_front *native;
     struct redis_server *redis;
     struct etcd_front *etcd;
+    struct slot_check *slot_check;
+    struct console_state *console;
 };
 
 static inline uint64_t front_now_ms(const struct front *front)
@@ -133,6 +133,17 @@ static inline size_t port_client_count(const struct port *port)
 
 /* Returns zeros in the simulator, where the process is not this server. */
 struct io_process front_process(const struct front *front);
+
+/* What the process uses memory for. */
+struct memory_use {
+    uint64_t used;     /* bytes that it cannot reuse */
+    uint64_t dataset;  /* bytes of the keys and values among them */
+    uint64_t resident; /* bytes that it has from the system */
+    uint64_t peak;     /* the peak of `resident` */
+    uint64_t machine;  /* bytes of the machine's memory, 0: unknown */
+};
+
+void memory_use(const struct front *front, struct memory_use *ret_use);
 
 /* Returns the numbers of read and write commands since startup, over all protocols. */
 struct command_counts front_count_commands(const struct front *front);

@@ -12,13 +12,14 @@ void protocol_use(struct client_connection *connection, const struct protocol *p
 const struct protocol *protocol_by_byte(const struct port *port, uint8_t first)
 {
     const struct protocol *const *protocol = port->protocols;
-    while (!(*protocol)->begins_with(first)) {
+    while (*protocol != NULL &&
+           ((*protocol)->begins_with == NULL || !(*protocol)->begins_with(first))) {
         protocol++;
     }
-    return *protocol;
+    return *protocol != NULL ? *protocol : port->protocols[0]; /* which rejects the bytes */
 }
 
-/* Returns the only protocol whose preface the connection may be sending. */
+/* Returns the only protocol whose preface the connection may be sending, or NULL. */
 static const struct protocol *protocol_by_preface(const struct client_connection *connection)
 {
     const struct port *port = connection->port;
@@ -39,6 +40,10 @@ struct slice protocol_choose(struct client_connection *connection, struct slice 
         connection->first_byte = bytes.data[0];
     }
     const struct protocol *prefaced = protocol_by_preface(connection);
+    if (prefaced == NULL) {
+        protocol_use(connection, protocol_by_byte(port, connection->first_byte));
+        return (struct slice){0};
+    }
     const struct slice earlier = slice_of(prefaced->preface, connection->preface_size);
     const struct slice missing = slice_of_string(prefaced->preface + earlier.size);
     if (slice_has_prefix(bytes, missing)) {

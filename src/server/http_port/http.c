@@ -1,20 +1,16 @@
 /*
  * Connections of the HTTP port (wire/http/http_server.h). A connection has one response in
- * flight, and later requests wait unread. Bodies of requests are discarded, except those of the
- * write route, which wait unread as well until they are complete.
+ * flight, and later requests wait unread. Bodies of requests are discarded, except those of a
+ * site's route for POST, which wait unread as well until they are complete.
  */
 #include "server/http_port/http.h"
 
 #include "base/memory.h"
 #include "cluster/peers/reports.h"
-#include "console/browse/browse.h"
-#include "console/command_route.h"
-#include "console/sessions.h"
-#include "console/tunnel.h"
-#include "native/login_native.h"
 #include "server/connections/front.h"
 #include "server/http_port/http_host.h"
 #include "server/http_port/http_pages.h"
+#include "server/logins/login_native.h"
 #include "wire/http/http_server.h"
 #include "wire/native_frames/frame_reader.h"
 
@@ -27,22 +23,16 @@ enum {
     BODY_SIZE_MAX = 1024 * 1024, /* After a longer body the connection is closed. */
 };
 
-struct http_connection {
-    struct client_connection *connection;
-    struct http_server server;
-    const struct reports *awaited; /* what the reply waits for, or NULL: http_page_awaits */
-    uint64_t last_us;              /* when the last request arrived, or the client connected */
-    struct io_timer timer;
-    struct browse *browse; /* NULL until the first request of the key browser */
-    bool awaits_body;      /* The write route has admitted the head of the next request. */
-    struct command_handover handover; /* has bytes once that request is complete */
-};
-
 /* ---- replies ---- */
+
+static bool takes_post(const struct front *front, struct slice path)
+{
+    return front->site != NULL && front->site->takes_post(path);
+}
 
 static void put_status(struct buf *out, const struct http_request *request, int status)
 {
-    if (console_is_sender(request)) {
+    if (http_is_from_console(request)) {
         http_put_console_status(status, out);
         return;
     }
@@ -55,15 +45,15 @@ static void put_status(struct buf *out, const struct http_request *request, int 
 }
 
 /* Appends the headers that not every reply has. */
-static void put_special_headers(struct buf *out, const struct node_config *config,
+static void put_special_headers(struct buf *out, const struct front *front,
                                 const struct http_request *request, const struct http_page *page)
 {
     if (page->status == 307) {
-        buf_print(out, "Location: %s/\r\n", config->proxy_path);
+        buf_print(out, "Location: %s/\r\n", front->config->proxy_path);
     }
     if (page->status == 405 || request->method == HTTP_OPTIONS) {
         buf_print(out, "Allow: %s\r\n",
-                  command_route_has_path(request->path) ? "POST" : "GET, HEAD, OPTIONS");
+                  takes_post(front, request->path) ? "POST" : "GET, HEAD, OPTIONS");
     }
 }
 
@@ -79,10 +69,10 @@ static void reply(const struct http_connection *http, const struct http_page *pa
     }
     put_status(out, request, page->status);
     http_put_date(io_wall_ms(connection->front->io), out);
-    put_special_headers(out, connection->front->config, request, page);
+    put_special_headers(out, connection->front, request, page);
     buf_print(out, "Cache-Control: no-store\r\n");
     if (page->is_web) {
-        browse_put_page_headers(connection, request, page, out);
+        connection->front->site->put_headers(connection, request, page, out);
     } else {
         buf_print(out, "X-Content-Type-Options: nosniff\r\n");
     }
@@ -90,35 +80,23 @@ static void reply(const struct http_connection *http, const struct http_page *pa
     connection_reply_end(connection);
 }
 
-/* Tries the session, then the header Authorization. Returns as login_may_watch does. */
 static int check_login(struct client_connection *connection, const struct http_request *request)
 {
-    const bool has_keys = http_page_has_keys(request->path);
-    struct console_session *session = console_session_find(connection->front, request);
-    struct account *account = console_session_account(connection->front, session);
+    if (connection->front->site != NULL) {
+        return connection->front->site->check_login(connection, request);
+    }
     struct buf login = {0};
     struct slice user = {0};
     struct slice password = {0};
-    const bool has_basic = (session == NULL || !session->ignores_authorization) &&
-                           http_request_login(request, &login, &user, &password);
-    int err = KV_ERR_LOGIN;
-    if (account != NULL || !has_basic) {
-        err = login_may_watch(connection, account, (struct slice){0}, (struct slice){0}, has_keys);
-    }
-    if (has_basic && (err == KV_ERR_LOGIN || err == KV_ERR_FORBIDDEN)) {
-        err = login_may_watch(connection, NULL, user, password, has_keys);
-        if (err == KV_ERR_LOGIN && session != NULL) {
-            session->ignores_authorization = true;
-        }
-    }
+    (void)http_request_login(request, &login, &user, &password);
+    const int err = login_may_watch(connection, NULL, user, password, false);
     buf_done(&login);
-    const bool has_user = account != NULL || (session != NULL && session->etcd.name[0] != '\0');
-    return err == KV_ERR_LOGIN && has_user ? KV_ERR_FORBIDDEN : err;
+    return err;
 }
 
 static const char *login_sentence(const struct http_request *request)
 {
-    if (console_is_sender(request)) {
+    if (http_is_from_console(request)) {
         return "log in to see the status of the cluster";
     }
     return request->authorization.size > 0
@@ -141,7 +119,8 @@ static void suggest_key_browser(const struct front *front, struct http_page *pag
 static bool write_allowed_page(struct client_connection *connection,
                                const struct http_request *request, struct http_page *ret_page)
 {
-    const int err = http_page_needs_login(request) ? check_login(connection, request) : 0;
+    const int err =
+        http_page_needs_login(connection->front, request) ? check_login(connection, request) : 0;
     if (err == FRAME_READER_RETRY) {
         return false;
     }
@@ -154,7 +133,7 @@ static bool write_allowed_page(struct client_connection *connection,
     } else if (err != 0) {
         http_page_refuse(
             403,
-            http_page_has_keys(request->path)
+            http_page_has_keys(connection->front, request->path)
                 ? "this view needs a user who may run INFO and read all keys (+info %R~*)"
                 : "this view needs a user who may run INFO (+info)",
             ret_page);
@@ -172,34 +151,6 @@ static bool write_allowed_page(struct client_connection *connection,
     return true;
 }
 
-/* Returns true with a refusal. Otherwise the request has to wait, or is ready for the handover.
- * Only a client that has logged in may send a body, and it is checked again afterwards. */
-static bool write_command_refusal(struct http_connection *http, const struct http_request *request,
-                                  struct http_page *ret_page)
-{
-    struct client_connection *connection = http->connection;
-    const struct slice body = slice_of(http->server.unread.data + http->server.head_size,
-                                       http->server.unread.size - http->server.head_size);
-    const bool is_complete = body.size >= request->body_size;
-    struct http_refusal refusal = {0};
-    const bool is_admitted =
-        ((http->awaits_body && !is_complete) ||
-         command_route_admits(connection, request, &http->handover, &refusal)) &&
-        command_route_has_room(connection->front, request->body_size, &refusal);
-    if (is_admitted && is_complete) {
-        (void)command_route_translate(request, slice_of(body.data, request->body_size),
-                                      &http->handover, &refusal);
-    } else if (is_admitted && !http->awaits_body && request->expects) {
-        buf_print(send_buffer_begin(&connection->out), "HTTP/1.1 100 Continue\r\n\r\n");
-        connection_reply_end(connection);
-    }
-    http->awaits_body = is_admitted && !is_complete;
-    if (refusal.status != 0) {
-        http_page_refuse(refusal.status, refusal.sentence, ret_page);
-    }
-    return refusal.status != 0;
-}
-
 static bool write_page(struct client_connection *connection, const struct http_request *request,
                        struct http_page *ret_page)
 {
@@ -210,9 +161,10 @@ static bool write_page(struct client_connection *connection, const struct http_r
                          "name to --http-names. Behind a proxy or an Ingress, set --http-url to "
                          "this page's URL, or make the proxy send \"Host: localhost\"",
                          ret_page);
-    } else if (request->method == HTTP_OTHER && !command_route_has_path(request->path)) {
+    } else if (request->method == HTTP_OTHER && !takes_post(connection->front, request->path)) {
         http_page_refuse(405, "this path is read-only: use GET, HEAD or OPTIONS", ret_page);
-    } else if (connection->front->config->is_witness && !http_page_is_probe(request->path)) {
+    } else if (connection->front->config->is_witness &&
+               !http_page_is_probe(connection->front, request->path)) {
         /* The users are part of the state, so a witness cannot check a login. */
         http_page_refuse(
             403,
@@ -222,16 +174,12 @@ static bool write_page(struct client_connection *connection, const struct http_r
     } else if (request->path.size == 0) {
         /* Without the slash, a browser would look for the files of the page one level up. */
         http_page_refuse(307, "the page's URL must end with a slash", ret_page);
-    } else if (command_route_has_path(request->path)) {
-        return write_command_refusal(connection->state, request, ret_page);
-    } else if (browse_is_session_path(request->path)) {
-        return browse_write_session(connection, request, ret_page);
-    } else if (browse_has_path(request->path)) {
-        struct http_connection *http = connection->state;
-        http->browse = http->browse != NULL ? http->browse : browse_new(connection);
-        return browse_continue(http->browse, request, ret_page);
     } else {
-        return write_allowed_page(connection, request, ret_page);
+        const struct http_site *site = connection->front->site;
+        const enum http_progress progress =
+            site == NULL ? HTTP_NOT_ROUTED : site->route(connection->state, request, ret_page);
+        return progress == HTTP_NOT_ROUTED ? write_allowed_page(connection, request, ret_page)
+                                           : progress == HTTP_WRITTEN;
     }
     return true;
 }
@@ -330,8 +278,9 @@ static bool take_request(struct http_connection *http)
 static bool takes_more(const struct client_connection *connection)
 {
     const struct http_connection *http = connection->state;
-    const bool is_waiting = (http->awaited != NULL && http->awaited->state == REPORTS_ASKING) ||
-                            (http->browse != NULL && browse_is_waiting(http->browse));
+    const bool is_waiting =
+        (http->awaited != NULL && http->awaited->state == REPORTS_ASKING) ||
+        (http->visit != NULL && connection->front->site->is_waiting(http->visit));
     return send_buffer_size(&connection->out) == 0 && !is_waiting &&
            front_now_ms(connection->front) >= connection->login_due_ms;
 }
@@ -345,9 +294,9 @@ static int take(struct client_connection *connection, struct slice bytes)
     if (send_buffer_size(&connection->out) == 0 && take_request(http)) {
         http_server_read_body(server, NULL);
     }
-    if (http->handover.bytes.size > 0) {
-        struct command_handover handover = http->handover;
-        return command_route_hand_over(connection, &handover);
+    int result;
+    if (http->visit != NULL && connection->front->site->hand_over(http, &result)) {
+        return result;
     }
     if (http_server_is_closing(server)) {
         if (server->body.state == HTTP_BODY_ENDED) {
@@ -376,7 +325,9 @@ static void close_state(struct client_connection *connection)
     struct http_connection *http = connection->state;
     login_close(connection);
     io_timer_cancel(connection->front->io, &http->timer);
-    browse_free(http->browse);
+    if (http->visit != NULL) {
+        connection->front->site->end_visit(http->visit);
+    }
     buf_done(&http->server.unread);
     free(http);
 }
@@ -385,7 +336,7 @@ static void reply_to_request(struct client_connection *connection, const struct 
                              const struct result *result)
 {
     const struct http_connection *http = connection->state;
-    browse_on_result(http->browse, request, result); /* Only the key browser submits requests. */
+    connection->front->site->on_result(http->visit, request, result); /* The port submits none. */
 }
 
 /* The port has few connections, so they need no common limit. The write route checks its own. */
@@ -406,11 +357,6 @@ static const struct protocol http_protocol = {
     .partial_size = partial_size,
 };
 
-void http_offer_tunnel(struct kvapp_node *node)
-{
-    front_of(node)->clients->tunnel = &tunnel_protocol;
-}
-
 int http_listen(struct kvapp_node *node, const struct io_addresses *addresses)
 {
     struct front *front = front_of(node);
@@ -424,7 +370,9 @@ int http_listen(struct kvapp_node *node, const struct io_addresses *addresses)
         return err;
     }
     front->http = http;
-    browse_init(front);
+    if (front->site != NULL) {
+        front->site->on_listen(front);
+    }
     return 0;
 }
 

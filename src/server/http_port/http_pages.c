@@ -1,13 +1,9 @@
 #include "server/http_port/http_pages.h"
 
-#include "base/version.h"
 #include "cluster/interface/health.h"
 #include "cluster/peers/reports.h"
-#include "console/dashboard/history.h"
-#include "console/dashboard/http_cluster.h"
-#include "console/pages/pages.h"
 #include "server/connections/front.h"
-#include "server/http_port/http_activity.h"
+#include "server/http_port/http.h"
 #include "server/http_port/http_status.h"
 #include "server/metrics/statistics.h"
 
@@ -84,146 +80,66 @@ static void write_metrics(struct front *front, struct http_page *page)
     statistics_write_metrics(front, &page->body);
 }
 
+static struct reports *witness_metrics(const struct front *front)
+{
+    return front->witness_metrics;
+}
+
 static void write_status(struct front *front, struct http_page *page)
 {
     http_status_write(front, &page->body);
 }
 
-static void write_cluster(struct front *front, struct http_page *page)
-{
-    page->is_web = true;
-    http_cluster_write(front, &page->body);
-}
-
-static void write_history(struct front *front, struct http_page *page)
-{
-    page->is_web = true;
-    history_write(front, &page->body);
-}
-
 static const char plain[] = "text/plain; charset=utf-8";
 
-static void write_activity(struct front *front, struct http_page *page)
-{
-    page->is_web = true;
-    if (view_keys(front->node) == NULL) {
-        page->status = 503;
-        page->type = plain;
-        buf_print(&page->body, "this server is still loading its data\n");
-        return;
-    }
-    http_activity_write(page->connection, &page->body);
-}
-
-static void write_index(struct front *front, struct http_page *page);
-
-static const char activity_path[] = "/activity";
-static const char cluster_path[] = "/cluster";
-static const char history_path[] = "/history";
-static const char metrics_path[] = "/metrics";
-
 /* Load balancers and service managers, which cannot log in, ask for the health. */
-static const struct page {
-    const char *path;
-    const char *type;
-    const char *content;
-    void (*write)(struct front *front, struct http_page *page);
-    bool needs_login;
-} pages[] = {
-    {"/", "text/html; charset=utf-8", "the console", write_index, true},
-    {metrics_path, "text/plain; version=0.0.4; charset=utf-8", "metrics for Prometheus",
-     write_metrics, true},
-    {"/health/live", plain, "whether the server is running", write_live, false},
-    {"/health/ready", plain, "whether the server serves reads and writes", write_ready, false},
-    {"/health/leader", plain, "whether the server is the leader and serves writes", write_leader,
-     false},
+static const struct http_path paths[] = {
+    {"/metrics", "text/plain; version=0.0.4; charset=utf-8", "metrics for Prometheus",
+     write_metrics, .needs_login = true, .reports = witness_metrics},
+    {"/health/live", plain, "whether the server is running", .write = write_live},
+    {"/health/ready", plain, "whether the server serves reads and writes", .write = write_ready},
+    {"/health/leader", plain, "whether the server is the leader and serves writes",
+     .write = write_leader},
     {"/health/voter", plain,
-     "whether the server is an up-to-date voter, so that another can be stopped", write_voter,
-     false},
-    {"/status", "application/json", "the server's status and health problems", write_status, true},
-    {cluster_path, "application/json", "the status of all members", write_cluster, true},
-    {history_path, "application/json", "the load of all members in the last hour", write_history,
-     true},
-    {activity_path, "application/json", "the busiest and largest keys", write_activity, true},
+     "whether the server is an up-to-date voter, so that another can be stopped",
+     .write = write_voter},
+    {"/status", "application/json", "the server's status and health problems", write_status,
+     .needs_login = true},
 };
 
-enum { PAGE_COUNT = sizeof pages / sizeof pages[0] };
-
-static void put_escaped(struct buf *out, const char *text)
+const struct http_path *http_path_at(const struct front *front, size_t index)
 {
-    for (; *text != 0; text++) {
-        if (strchr("<>&\"'", *text) != NULL) {
-            buf_print(out, "&#%d;", *text);
-        } else {
-            buf_put_u8(out, (uint8_t)*text);
+    enum { OWN_COUNT = sizeof paths / sizeof paths[0] };
+    if (index < OWN_COUNT) {
+        return &paths[index];
+    }
+    const struct http_site *site = front->site;
+    return site != NULL && index - OWN_COUNT < site->path_count ? &site->paths[index - OWN_COUNT]
+                                                                : NULL;
+}
+
+static const struct http_path *find_page(const struct front *front, struct slice path)
+{
+    const struct http_path *page;
+    for (size_t i = 0; (page = http_path_at(front, i)) != NULL; i++) {
+        if (slice_equal(path, slice_of_string(page->path))) {
+            break;
         }
     }
+    return page;
 }
 
-/* Writes what a reader without scripts gets: which server this is, and its pages. */
-static void write_links(const struct front *front, struct http_page *page)
+bool http_page_has_keys(const struct front *front, struct slice path)
 {
-    struct buf *out = &page->body;
-    if (!page->is_public) {
-        buf_print(out, "<p>This page comes from node %" PRIu64 " at ", front->config->id);
-        put_escaped(out, front->config->address);
-        buf_print(out, ", version %s.</p>\n", KVAPP_VERSION);
-    }
-    buf_print(out, "<ul>\n");
-    for (size_t i = 1; i < PAGE_COUNT; i++) {
-        buf_print(out, "<li><a href=\"%s\">%s</a>: %s</li>\n", pages[i].path + 1, pages[i].path,
-                  pages[i].content);
-    }
-    buf_print(out, "</ul>\n");
-}
-
-/* The page is a file, and this server's own part of it stands in place of `mark`. */
-static void write_index(struct front *front, struct http_page *page)
-{
-    static const char mark[] = "<!-- links -->\n";
-    const struct slice file = pages_find(slice_of_string("/cluster.html"))->bytes;
-    const uint8_t *at = memmem(file.data, file.size, mark, strlen(mark));
-    CHECK(at != NULL);
-    const size_t before = (size_t)(at - file.data);
-    page->is_web = true;
-    buf_append(&page->body, file.data, before);
-    write_links(front, page);
-    at += strlen(mark);
-    buf_append(&page->body, at, file.size - before - strlen(mark));
-}
-
-bool http_page_has_keys(struct slice path)
-{
-    return slice_equal(path, slice_of_string(activity_path));
+    const struct http_path *page = find_page(front, path);
+    return page != NULL && page->has_keys;
 }
 
 const struct reports *http_page_awaits(struct front *front, struct slice path)
 {
-    struct reports *reports = slice_equal(path, slice_of_string(cluster_path))   ? front->reports
-                              : slice_equal(path, slice_of_string(history_path)) ? front->histories
-                              : slice_equal(path, slice_of_string(metrics_path))
-                                  ? front->witness_metrics
-                                  : NULL;
+    const struct http_path *page = find_page(front, path);
+    struct reports *reports = page != NULL && page->reports != NULL ? page->reports(front) : NULL;
     return reports == NULL || reports_collect(reports) ? NULL : reports;
-}
-
-/* Returns a file of the cluster page or of the key browser, or NULL. The simulator's files are not
- * served here, and cluster.html only as "/". */
-static const struct page_file *find_file(struct slice path)
-{
-    const bool is_hidden = slice_has_prefix(path, slice_of_string("/watch")) ||
-                           slice_equal(path, slice_of_string("/cluster.html"));
-    return is_hidden ? NULL : pages_find(path);
-}
-
-static const struct page *find_page(struct slice path)
-{
-    for (size_t i = 0; i < PAGE_COUNT; i++) {
-        if (slice_equal(path, slice_of_string(pages[i].path))) {
-            return &pages[i];
-        }
-    }
-    return NULL;
 }
 
 /* Some proxies remove their part themselves. So the path of a page stays as it is, even if the
@@ -234,21 +150,19 @@ struct slice http_page_path(const struct front *front, struct slice path)
     const bool is_below = path.size >= size &&
                           memcmp(path.data, front->config->proxy_path, size) == 0 &&
                           (path.size == size || path.data[size] == '/');
-    return is_below && find_page(path) == NULL ? slice_of(path.data + size, path.size - size)
-                                               : path;
+    return is_below && find_page(front, path) == NULL ? slice_of(path.data + size, path.size - size)
+                                                      : path;
 }
 
-/* A browser gets the front page without a login, because the page has the login form. */
-bool http_page_needs_login(const struct http_request *request)
+bool http_page_needs_login(const struct front *front, const struct http_request *request)
 {
-    const struct page *page = find_page(request->path);
-    return page != NULL && page->needs_login &&
-           !(page->write == write_index && request->accepts_html);
+    const struct http_path *page = find_page(front, request->path);
+    return page != NULL && page->needs_login && !(page->has_login_form && request->accepts_html);
 }
 
-bool http_page_is_probe(struct slice path)
+bool http_page_is_probe(const struct front *front, struct slice path)
 {
-    const struct page *page = find_page(path);
+    const struct http_path *page = find_page(front, path);
     return page != NULL && !page->needs_login;
 }
 
@@ -271,25 +185,21 @@ void http_page_write(struct front *front, const struct client_connection *connec
     const struct slice path = request->path;
     *ret_page = (struct http_page){.status = 200,
                                    .is_for_routing = is_for_routing(request),
-                                   .is_public = !http_page_needs_login(request)};
-    const struct page *page = find_page(path);
+                                   .is_public = !http_page_needs_login(front, request)};
+    const struct http_path *page = find_page(front, path);
     if (page != NULL) {
         ret_page->connection = connection;
         ret_page->type = page->type;
         page->write(front, ret_page);
         return;
     }
-    const struct page_file *file = find_file(path);
-    if (file != NULL) {
-        ret_page->type = file->type;
-        ret_page->is_web = true;
-        buf_append_slice(&ret_page->body, file->bytes);
+    if (front->site != NULL && front->site->write_file(path, ret_page)) {
         return;
     }
     ret_page->status = 404;
     ret_page->type = plain;
     buf_print(&ret_page->body, "no such page; available pages:\n");
-    for (size_t i = 0; i < PAGE_COUNT; i++) {
-        buf_print(&ret_page->body, "%s: %s\n", pages[i].path, pages[i].content);
+    for (size_t i = 0; (page = http_path_at(front, i)) != NULL; i++) {
+        buf_print(&ret_page->body, "%s: %s\n", page->path, page->content);
     }
 }

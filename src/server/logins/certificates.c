@@ -3,7 +3,7 @@
 #include "base/fixed_text.h"
 #include "server/connections/front.h"
 #include "server/logins/login.h"
-#include "shards/shards.h"
+#include "server/route.h"
 #include "store/commands/call.h"
 #include "store/records/trust.h"
 
@@ -145,8 +145,8 @@ static void log_first(struct client_certificates *certificates)
                       seen->identity.renew_ms, &arguments);
     const struct command call = command_call(call_row(TRUST_NUMBER), 0, buf_slice(&arguments));
     certificates->is_logging = true;
-    shards_submit_own(front_of(certificates->caller.node)->shards,
-                      (struct request){.caller = &certificates->caller}, &call);
+    route_submit_own(front_of(certificates->caller.node)->shards,
+                     (struct request){.caller = &certificates->caller}, &call);
     buf_done(&arguments);
 }
 

@@ -5,7 +5,7 @@
 #include "server/connections/front.h"
 #include "server/logins/leader_users.h"
 #include "server/logins/login.h"
-#include "shards/shards.h"
+#include "server/route.h"
 #include "store/records/users.h"
 
 enum { WAIT_LEASES = 3 };

@@ -1,8 +1,8 @@
 #include "server/logins/keyspaces.h"
 
-#include "etcd/auth/login_etcd.h"
-#include "etcd/state/auth.h"
 #include "server/connections/front.h"
+#include "server/feature.h"
+#include "server/logins/acl_rights.h"
 #include "server/logins/whole_state.h"
 #include "store/commands/command_table.h"
 #include "store/kv/memory_scan.h"
@@ -30,7 +30,7 @@ static bool may_have_etcd_users(const struct kvapp_node *node)
 {
     const struct map *map = view_map(node);
     if (map != NULL) {
-        return auth_facts(auth_items(map)).enabled != 0;
+        return features_check_own_users(map);
     }
     /* A suspended command leaves only the number of records of users and roles, and a snapshot
      * that is being loaded leaves nothing. */

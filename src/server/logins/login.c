@@ -3,9 +3,9 @@
 #include "base/memory.h"
 #include "base/mutation.h"
 #include "cluster/peers/messages.h"
-#include "etcd/state/auth.h"
 #include "io/tls.h"
 #include "server/connections/front.h"
+#include "server/feature.h"
 #include "server/logins/leader_users.h"
 #include "store/commands/call.h"
 #include "store/records/users.h"
@@ -429,7 +429,7 @@ void login_update(struct front *front)
         renew_protection(front);
     }
     if (map != NULL) {
-        users->has_etcd_auth = auth_digest(map) != 0 && auth_facts(auth_items(map)).enabled != 0;
+        users->has_etcd_auth = features_check_own_users(map);
     }
     current_rules_update(front);
     if (view_freshness(front->node).fresh_ms != UINT64_MAX && rules_are_current(front)) {

@@ -3,16 +3,24 @@
 
 #include "base/json.h"
 #include "server/connections/front.h"
+#include "server/feature.h"
 
 #include <inttypes.h>
 
+static void render_section(enum section section, struct renderer *renderer)
+{
+    renderer->section = section;
+    if (statistics_sections[section].rows != NULL) {
+        statistics_sections[section].rows(renderer->front, renderer);
+    }
+    features_render(section, renderer);
+}
+
 static void render_table(struct renderer *renderer)
 {
-    const struct statistics_table *table = renderer->front->statistics;
-    for (size_t i = 0; i < table->count; i++) {
-        const struct statistics_section *section = &table->sections[i];
-        if (section->rows != NULL && !(section->is_slow && renderer->output == OUTPUT_JSON)) {
-            section->rows(renderer->front, renderer);
+    for (enum section section = 0; section < SECTION_COUNT; section++) {
+        if (!statistics_sections[section].is_slow || renderer->output != OUTPUT_JSON) {
+            render_section(section, renderer);
         }
     }
 }
@@ -72,15 +80,9 @@ static void put_info(const struct front *front, const struct statistic *row, str
     }
 }
 
-void statistics_write_info(struct front *front, const struct statistics_section *section,
-                           struct buf *out)
+void statistics_write_info(struct front *front, enum section section, struct buf *out)
 {
-    if (section->rows != NULL) {
-        section->rows(front, &(struct renderer){.output = OUTPUT_INFO, .front = front, .out = out});
-    }
-    if (section->lines != NULL) {
-        section->lines(front, out);
-    }
+    render_section(section, &(struct renderer){.output = OUTPUT_INFO, .front = front, .out = out});
 }
 
 /* ---- /metrics ---- */
@@ -178,4 +180,12 @@ void statistics_render(struct renderer *renderer, const struct statistic *rows, 
             buf_append(&renderer->front->counters_at_reset, &counter, sizeof counter);
         }
     }
+}
+
+const struct kv *statistics_keys(const struct renderer *renderer)
+{
+    const struct group_view view = view_of(renderer->front->node);
+    const bool is_omitted =
+        view.is_witness || (renderer->output == OUTPUT_METRICS && !view.has_keys);
+    return view.is_recovered && !is_omitted ? view_keys(renderer->front->node) : NULL;
 }

@@ -1,7 +1,7 @@
 /*
- * Statistics. Each one is a row of server/metrics/table.c, which has its names, its description and
- * its value. The renderers in statistics.c turn the rows into INFO, /metrics and the fields of JSON
- * pages.
+ * Statistics. Each one is a row of table.c or of a feature's statistics.c, which has its names, its
+ * description and its value. The renderers in statistics.c turn the rows into INFO, /metrics and
+ * the fields of JSON pages.
  *
  * Every part of the server counts in its own struct, and rows only read those. All counters start
  * at zero with the process.
@@ -12,6 +12,7 @@
 #include "base/metrics_text.h"
 
 struct front;
+struct kv;
 
 enum metric_type {
     GAUGE,
@@ -57,38 +58,62 @@ struct statistic {
 
 enum output { OUTPUT_INFO, OUTPUT_METRICS, OUTPUT_JSON, OUTPUT_RESET };
 
+/* The parts of the table, which are the sections of INFO. */
+enum section {
+    SECTION_SERVER,
+    SECTION_CLIENTS,
+    SECTION_MEMORY,
+    SECTION_PERSISTENCE,
+    SECTION_STATS,
+    SECTION_REPLICATION,
+    SECTION_RAFT,
+    SECTION_KVAPP,
+    SECTION_ETCD,
+    SECTION_MIGRATION,
+    SECTION_SEARCH,
+    SECTION_CPU,
+    SECTION_MODULES,
+    SECTION_COMMANDSTATS,
+    SECTION_ERRORSTATS,
+    SECTION_LATENCYSTATS,
+    SECTION_CLUSTER,
+    SECTION_KEYSPACE,
+    SECTION_COUNT,
+};
+
 /* One pass of a renderer over the table. */
 struct renderer {
     enum output output;
     struct front *front;
     struct buf *out;
+    enum section section;
     const char *last_metric;
     const char *const *json_names;
     struct statistic *json_rows; /* one for each name */
 };
 
-/* A part of the table, and a section of INFO. */
+/* Passes rows to statistics_render. */
+typedef void statistics_rows_fn(struct front *front, struct renderer *renderer);
+
 struct statistics_section {
     const char *name;
     const char *title;
-    /* Passes the section's rows to statistics_render. May be NULL. */
-    void (*rows)(struct front *front, struct renderer *renderer);
-    /* Appends lines of INFO whose names or number vary: redis/info.h. May be NULL. */
-    void (*lines)(struct front *front, struct buf *out);
-    bool is_extra; /* not in INFO's `default` */
-    bool is_slow;  /* JSON pages skip it, since /history takes samples even if no page is open. */
+    statistics_rows_fn *rows; /* the core's; may be NULL */
+    bool is_extra;            /* not in INFO's `default` */
+    bool is_slow; /* JSON pages skip it, since /history takes samples even if no page is open. */
 };
 
-struct statistics_table {
-    const struct statistics_section *sections;
-    size_t count;
-};
+extern const struct statistics_section statistics_sections[SECTION_COUNT];
 
 void statistics_render(struct renderer *renderer, const struct statistic *rows, size_t count);
+#define RENDER(renderer, rows) statistics_render(renderer, rows, sizeof(rows) / sizeof((rows)[0]))
+
+/* Returns NULL on a witness, and while the server loads its data. If it has dropped its keys to
+ * load a snapshot, the metrics omit them. */
+const struct kv *statistics_keys(const struct renderer *renderer);
 
 /* Appends the fields of a section of INFO. */
-void statistics_write_info(struct front *front, const struct statistics_section *section,
-                           struct buf *out);
+void statistics_write_info(struct front *front, enum section section, struct buf *out);
 
 /* CONFIG RESETSTAT */
 void statistics_reset(struct front *front);

@@ -1,5 +1,5 @@
 /*
- * Every statistic, as a row (server/metrics/statistics.h):
+ * The core's statistics, as rows (server/metrics/statistics.h):
  *
  *     {"field of INFO", "metric", type, "Help text.", .value = expression}
  *
@@ -8,42 +8,19 @@
  * would not be true is left out. /metrics and the JSON pages also run these functions while the
  * server loads its data.
  */
-#include "server/metrics/table.h"
-
 #include "base/amounts.h"
 #include "base/version.h"
+#include "cluster/interface/health.h"
 #include "cluster/interface/migration.h"
 #include "cluster/peers/reports.h"
-#include "etcd/etcd_front.h"
-#include "etcd/maintenance/cluster.h"
-#include "etcd/state/keyspace.h"
 #include "io/process.h"
-#include "redis/execute.h"
-#include "redis/info.h"
-#include "redis/members.h"
-#include "redis/replicas/replica.h"
-#include "scripts/front.h"
-#include "search/indexer/index_status.h"
 #include "server/connections/front.h"
 #include "server/metrics/series.h"
-#include "shards/shard_rows.h"
-#include "shards/shards.h"
+#include "server/metrics/statistics.h"
 
 #include <limits.h>
 #include <stdio.h>
 #include <unistd.h>
-
-#define RENDER(renderer, rows) statistics_render(renderer, rows, sizeof(rows) / sizeof((rows)[0]))
-
-/* Returns NULL on a witness, and while the server loads its data. If it has dropped its keys to
- * load a snapshot, the metrics omit them. */
-static const struct kv *keys_for(const struct renderer *renderer)
-{
-    const struct group_view view = view_of(renderer->front->node);
-    const bool is_omitted =
-        view.is_witness || (renderer->output == OUTPUT_METRICS && !view.has_keys);
-    return view.is_recovered && !is_omitted ? view_keys(renderer->front->node) : NULL;
-}
 
 /* ---- the process ---- */
 
@@ -63,10 +40,7 @@ static void server_rows(struct front *front, struct renderer *renderer)
     const char *colon = strrchr(front->config->client_address, ':');
     const uint64_t uptime_ms = view_of(front->node).uptime_ms;
     const uint32_t turns_per_second = 1000 / front->config->timing.event_loop_ms;
-    const bool is_both = members_mode(front) == KVAPP_REDIS_BOTH;
-    char id[MEMBER_ID_SIZE];
     char config_file[PATH_MAX] = "";
-    members_redis_id(front, front->config->id, id);
     if (is_info && front->options->settings != NULL) {
         front->options->settings->list(front->options->settings->context, copy_config_file,
                                        config_file);
@@ -77,7 +51,6 @@ static void server_rows(struct front *front, struct renderer *renderer)
 #endif
     const struct statistic rows[] = {
         {"redis_version", .text = view_redis_version(front->node)},
-        {"redis_mode", .text = is_both ? "standalone" : members_redis_mode(front)},
         {"kvapp_version", "kvapp_build_info", GAUGE, "The version of this server.",
          .json = "version", .text = KVAPP_VERSION, .value = 1, .label = {"version", KVAPP_VERSION}},
         {"os", .text = process.system},
@@ -87,7 +60,6 @@ static void server_rows(struct front *front, struct renderer *renderer)
         {"gcc_version", .text = gcc},
 #endif
         {"process_id", .value = is_info ? (uint64_t)getpid() : 0},
-        {"run_id", .text = id},
         {"tcp_port", .text = colon == NULL ? "" : colon + 1},
         {"server_time_usec", .value = 1000 * io_wall_ms(front->io)},
         {"uptime_in_seconds", .value = uptime_ms / 1000},
@@ -147,10 +119,6 @@ static void clients_rows(struct front *front, struct renderer *renderer)
         {"connected_clients", "kvapp_connections", GAUGE, "Connected clients.", .json = "clients",
          .value = port_client_count(front->clients)},
         {"maxclients", .value = front->clients->count_max},
-        {"blocked_clients", "kvapp_blocked_clients", GAUGE,
-         "Redis clients waiting in a blocking command, such as BLPOP.",
-         .value = redis_blocked_count(front)},
-        {"tracking_clients", .value = front->redis->tracking.count},
         {NULL, "kvapp_evicted_clients_total", COUNTER,
          "Clients disconnected because memory was low.", .value = front->buffers.evicted},
         {NULL, "kvapp_request_duration_seconds", DURATIONS,
@@ -165,15 +133,12 @@ static void stats_rows(struct front *front, struct renderer *renderer)
 {
     const struct front_counts *counts = &front->clients->counts;
     const struct key_counts keys = view_stats(front->node).keys;
-    const struct redis_server *redis = front->redis;
-    const size_t *channels = redis->pubsub.subscriptions.active_count;
     const struct statistic rows[] = {
         {"total_connections_received", "kvapp_connections_accepted_total", COUNTER,
          "Client connections accepted.", .value = counts->accepted, .is_reset = true},
         {"rejected_connections", "kvapp_connections_rejected_total", COUNTER,
          "Client connections rejected because of --clients-max or the available memory.",
          .value = counts->rejected, .is_reset = true},
-        {"total_commands_processed", .value = redis->request_count, .is_reset = true},
         {"total_net_input_bytes", "kvapp_client_received_bytes_total", COUNTER,
          "Bytes received from clients.", .value = counts->received_bytes, .is_reset = true},
         {"total_net_output_bytes", "kvapp_client_sent_bytes_total", COUNTER,
@@ -190,30 +155,6 @@ static void stats_rows(struct front *front, struct renderer *renderer)
         {"evicted_keys", "kvapp_evicted_keys_total", COUNTER,
          "Keys evicted to free memory. Every server removes and counts them.", .json = "evictions",
          .value = keys.evicted, .is_reset = true},
-        {"instantaneous_ops_per_sec", .value = server_stats_rate(front, RATE_REQUESTS)},
-        {"kvapp_commands_per_sec", .value = server_stats_rate(front, RATE_COMMANDS)},
-        {"kvapp_main_thread_cpu_percent", .value = server_stats_rate(front, RATE_CPU) / 10000},
-        {"instantaneous_input_kbps", .value = server_stats_rate(front, RATE_RECEIVED),
-         .divisor = 1024},
-        {"instantaneous_output_kbps", .value = server_stats_rate(front, RATE_SENT),
-         .divisor = 1024},
-        {"latest_fork_usec", .value = 0}, /* kvapp never forks. */
-        {"total_forks", .value = 0},
-        {"total_error_replies", .value = redis->stats.error_count},
-        {"sync_full", "kvapp_redis_full_syncs_total", COUNTER,
-         "Full syncs started for Redis replicas.", .value = redis->replication->full_syncs},
-        {"sync_partial_ok", "kvapp_redis_partial_syncs_total", COUNTER,
-         "Redis replicas that resumed from the backlog.",
-         .value = redis->replication->partial_syncs},
-        {"sync_partial_err", .value = redis->replication->refused_partial_syncs},
-        {"pubsub_channels", .value = channels[CHANNEL_PLAIN]},
-        {"pubsub_patterns", .value = channels[CHANNEL_PATTERN]},
-        {"pubsubshard_channels", .value = channels[CHANNEL_SHARD]},
-        {"tracking_total_keys", .value = redis->tracking.keys.table.count},
-        {"tracking_total_items", .value = redis->tracking.keys.item_count},
-        {"tracking_total_prefixes", .value = redis->tracking.prefixes.table.count},
-        {"kvapp_slow_requests", "kvapp_slow_requests_total", COUNTER,
-         "Redis requests that were added to SLOWLOG.", .value = redis->slowlog.next_id},
     };
     RENDER(renderer, rows);
 }
@@ -222,7 +163,7 @@ static void stats_rows(struct front *front, struct renderer *renderer)
 
 static void memory_rows(struct front *front, struct renderer *renderer)
 {
-    const struct kv *kv = keys_for(renderer);
+    const struct kv *kv = statistics_keys(renderer);
     if (kv == NULL) {
         return;
     }
@@ -263,9 +204,6 @@ static void memory_rows(struct front *front, struct renderer *renderer)
         {"mem_fragmentation_ratio", .value = use.resident, .divisor = use.used,
          .no_info = !has_ratio},
         {"mem_fragmentation_bytes", .value = minus(use.resident, use.used), .no_info = !has_ratio},
-        {"number_of_cached_scripts", .value = script_front_of(front)->cache.texts.table.count},
-        {"number_of_functions", .value = kv_database_counts(kv, FUNCTIONS_DATABASE).stored},
-        {"number_of_libraries", .value = kv_database_counts(kv, LIBRARIES_DATABASE).stored},
         {"mem_allocator", .text = "libc"},
         {NULL, "kvapp_reads_out_of_memory_total", COUNTER,
          "Reads that were refused because there was no memory for their reply.",
@@ -276,7 +214,7 @@ static void memory_rows(struct front *front, struct renderer *renderer)
 
 static void keys_rows(struct front *front, struct renderer *renderer)
 {
-    const struct kv *kv = keys_for(renderer);
+    const struct kv *kv = statistics_keys(renderer);
     if (kv == NULL) {
         return;
     }
@@ -292,53 +230,6 @@ static void keys_rows(struct front *front, struct renderer *renderer)
          .value = kv_total_work(kv)},
         {.json = "state_bytes", .value = kv_memory(kv), .no_json = !view_of(front->node).has_keys},
         {.json = "digest", .value = kv_digest(kv), .format = FORMAT_HASH},
-    };
-    RENDER(renderer, rows);
-}
-
-/* Totals only: applications choose the names of indexes, and may create hundreds of them. */
-static void search_index_rows(struct front *front, struct renderer *renderer)
-{
-    if (keys_for(renderer) == NULL) {
-        return;
-    }
-    const struct search_view search = view_search(front->node);
-    const struct index_counts *counts = &search.counts;
-    const struct statistic rows[] = {
-        {"search_number_of_indexes", "kvapp_search_indexes", GAUGE, "Search indexes.",
-         .value = search.indexes},
-        {"search_building_indexes", "kvapp_search_building_indexes", GAUGE,
-         "Indexes that are scanning existing keys or linking vectors.", .value = search.building},
-        {"search_out_of_memory_indexes", "kvapp_search_out_of_memory_indexes", GAUGE,
-         "Indexes that do not fit on this server, so that their queries fail.",
-         .value = search.out_of_memory},
-        {"search_documents", "kvapp_search_documents", GAUGE,
-         "Indexed keys. A key counts once for each of its indexes.", .value = counts->documents},
-        {"search_used_memory_indexes", .value = counts->memory, .format = FORMAT_SIZE},
-        {"search_used_memory_vector_index", "kvapp_search_vector_memory_bytes", GAUGE,
-         "The part of the indexes' memory that vector fields use.", .value = counts->vector_memory},
-        {"search_progress_percent", "kvapp_search_progress_percent", GAUGE,
-         "Progress of the least complete index. It is 100 if all are complete.",
-         .value = counts->percent},
-        {"search_unscanned_keys", "kvapp_search_unscanned_keys", GAUGE,
-         "Existing keys that indexes must scan before they can serve queries.",
-         .value = counts->unscanned_keys},
-        {"search_unlinked_vectors", "kvapp_search_unlinked_vectors", GAUGE,
-         "Vectors that are not in their HNSW graph yet. Queries find them by a slower scan.",
-         .value = counts->unlinked_vectors},
-        {"search_invalid_keys", "kvapp_search_invalid_keys", GAUGE,
-         "Keys that an index omits now, because a value does not fit its schema.",
-         .value = counts->invalid_keys},
-        {"search_errors_indexing_failures", "kvapp_search_indexing_failures_total", COUNTER,
-         "Times that a key could not be indexed. Every server counts them.",
-         .value = counts->failures, .is_reset = true},
-        {"search_waiting_queries", "kvapp_search_waiting_queries", GAUGE,
-         "Queries that are waiting for an index to be built, or for a slow query to finish.",
-         .value = search.waiting_searches},
-        {"search_cursors", "kvapp_search_cursors", GAUGE, "Open FT.AGGREGATE cursors.",
-         .value = search.cursors},
-        {"search_used_memory_cursors", "kvapp_search_cursor_memory_bytes", GAUGE,
-         "Memory used by the unread rows of cursors.", .value = search.cursor_memory},
     };
     RENDER(renderer, rows);
 }
@@ -392,7 +283,6 @@ static void persistence_rows(struct front *front, struct renderer *renderer)
         {"async_loading", .value = 0},
         {"rdb_changes_since_last_save", .value = applied_index - stats.snapshot_index},
         {"rdb_bgsave_in_progress", .value = stats.is_taking_snapshot},
-        {"rdb_last_save_time", .value = last_save_s(front)},
         {"rdb_last_bgsave_status", .text = stats.has_snapshot_failed ? "err" : "ok"},
         {"aof_enabled", .value = 1},
         {"aof_rewrite_in_progress", .value = 0},
@@ -530,18 +420,6 @@ static void raft_rows(struct front *front, struct renderer *renderer)
     witness_rows(front, renderer);
 }
 
-static void cluster_rows(struct front *front, struct renderer *renderer)
-{
-    const struct statistic rows[] = {
-        {"cluster_enabled", .value = members_mode(front) != KVAPP_REDIS_STANDALONE},
-        {"kvapp_slot_violations", "kvapp_slot_violations_total", COUNTER,
-         "Requests that break the slot rules. They are counted unless check-slots is off.",
-         .value = front->slot_check.failure_count, .is_reset = true},
-    };
-    RENDER(renderer, rows);
-    shard_statistics_rows(front, renderer);
-}
-
 /* ---- health ---- */
 
 /* Figures that warn before a problem occurs, or explain one. */
@@ -620,25 +498,13 @@ static void health_rows(struct front *front, struct renderer *renderer)
     warning_rows(front, &health, renderer);
 }
 
-/* ---- replicas and migration ---- */
+/* ---- migration ---- */
 
 /* With several links, the texts are those of the link in the worst condition. */
 static void migration_rows(struct front *front, struct renderer *renderer)
 {
-    const struct replication *replication = front->redis->replication;
-    const struct kv *kv = keys_for(renderer);
+    const struct kv *kv = statistics_keys(renderer);
     const struct statistic rows[] = {
-        {"migration_replicas", "kvapp_redis_replicas", GAUGE,
-         "Redis replicas that are connected to this server.", .value = replication_count(front)},
-        {"migration_replica_lag", "kvapp_redis_replica_lag_bytes", GAUGE,
-         "Bytes of the replication stream that the slowest replica has not acknowledged.",
-         .value = replication_lag(front)},
-        {NULL, "kvapp_redis_backlog_bytes", GAUGE,
-         "Bytes of the replication stream that this server keeps in memory.",
-         .value = replication->stream.backlog.end - replication->stream.backlog.begin},
-        {NULL, "kvapp_redis_replicas_dropped_total", COUNTER,
-         "Redis replicas that this server disconnected. Its log says why.",
-         .value = replication->dropped},
         {"migration_feature_level", .value = view_level(front->node)},
         {"migration_free_memory",
          .value = kv == NULL ? 0 : least(view_space(front->node).growth_left, INT64_MAX)},
@@ -682,122 +548,30 @@ static void migration_rows(struct front *front, struct renderer *renderer)
     RENDER(renderer, links);
 }
 
-/* ---- etcd: the names that dashboards and alerts for etcd look for ---- */
-
-static void etcd_server_rows(struct front *front, struct renderer *renderer)
-{
-    const struct group_view view = view_of(front->node);
-    const struct view_stats stats = view_stats(front->node);
-    const struct call_stats *calls = &front->etcd->stats;
-    const struct statistic rows[] = {
-        {NULL, "etcd_server_has_leader", GAUGE, "Whether this server knows of a leader.",
-         .value = view_leader(front->node) != 0},
-        {NULL, "etcd_server_is_leader", GAUGE, "Whether this server is the leader.",
-         .value = view_is_leader(front->node)},
-        {NULL, "etcd_server_leader_changes_seen_total", COUNTER,
-         "Leader changes seen by this server: new terms with a leader.",
-         .value = view.leader_changes},
-        {NULL, "etcd_server_proposals_committed_total", COUNTER,
-         "Index of the last entry known to be committed.", .value = view.commit_index},
-        {NULL, "etcd_server_proposals_applied_total", COUNTER, "Index of the last applied entry.",
-         .value = view.applied_index},
-        {NULL, "etcd_server_proposals_pending", GAUGE, "Entries that are not committed yet.",
-         .value = minus(view.last_index, view.commit_index)},
-        {NULL, "etcd_server_proposals_failed_total", COUNTER,
-         "etcd writes that failed, or whose outcome is unknown.", .value = calls->failed_writes},
-        {NULL, "etcd_disk_wal_fsync_duration_seconds", DURATIONS,
-         "Latency of durable writes to the log.", .histogram = stats.log.write_durations},
-        {NULL, "etcd_disk_backend_commit_duration_seconds", DURATIONS,
-         "Leader: how long it took to apply a write batch.",
-         .histogram = stats.phase_durations[WRITE_PHASE_APPLY]},
-        {NULL, "etcd_network_peer_sent_failures_total", COUNTER,
-         "Failed connections and dropped messages to a member.", .series = series_of_failures},
-        {NULL, "etcd_network_peer_round_trip_time_seconds", DURATIONS,
-         "Leader: how long a member took to acknowledge new entries, including its disk write.",
-         .series = series_of_round_trips},
-        {NULL, "etcd_network_client_grpc_received_bytes_total", COUNTER,
-         "Uncompressed message bytes received from etcd clients.", .value = calls->received_bytes},
-        {NULL, "etcd_network_client_grpc_sent_bytes_total", COUNTER,
-         "Uncompressed message bytes sent to etcd clients.", .value = calls->sent_bytes},
-    };
-    RENDER(renderer, rows);
-}
-
-static void etcd_state_rows(struct front *front, struct renderer *renderer)
-{
-    const struct map *map = view_map(front->node);
-    if (map == NULL) {
-        return;
-    }
-    const uint64_t quota = etcd_database_quota(front);
-    /* The UNTYPED metrics are gauges, but promtool rejects gauges with such names. */
-    const struct statistic rows[] = {
-        {NULL, "etcd_mvcc_db_total_size_in_bytes", GAUGE,
-         "Memory used by the whole state, including the keys of Redis clients.",
-         .value = etcd_database_size(front)},
-        {NULL, "etcd_mvcc_db_total_size_in_use_in_bytes", GAUGE,
-         "Equal to etcd_mvcc_db_total_size_in_bytes, since the state needs no defragmentation.",
-         .value = etcd_database_size(front)},
-        {NULL, "etcd_server_quota_backend_bytes", GAUGE,
-         "The size of the state at which puts are rejected.", .value = quota,
-         .no_metric = quota == 0},
-        {"etcd_keys", "etcd_debugging_mvcc_keys_total", UNTYPED, "Keys in the etcd keyspace.",
-         .value = etcd_sizes(map).keys},
-        {"etcd_revision", "etcd_debugging_mvcc_current_revision", GAUGE,
-         "The current revision of the etcd keyspace.", .value = (uint64_t)etcd_revision(map)},
-        {"etcd_compacted_revision", "etcd_debugging_mvcc_compact_revision", GAUGE,
-         "The revision of the last compaction.", .value = etcd_compacted_revision(map)},
-        {"etcd_leases", "kvapp_etcd_leases", GAUGE, "Leases in the etcd keyspace.",
-         .value = etcd_leases_count(map)},
-        {"etcd_watchers", "etcd_debugging_mvcc_watcher_total", UNTYPED,
-         "Open watches on this server.", .value = etcd_count_watchers(front)},
-    };
-    RENDER(renderer, rows);
-}
-
-static void etcd_rows(struct front *front, struct renderer *renderer)
-{
-    const bool is_used = front->etcd->stats.first != NULL || front->options->etcd_port != 0;
-    if (renderer->output == OUTPUT_METRICS && !is_used) {
-        return;
-    }
-    const struct statistic rows[] = {
-        {NULL, "grpc_server_started_total", COUNTER,
-         "etcd calls started, including those through the JSON gateway.",
-         .series = call_stats_write_started},
-        {NULL, "grpc_server_handled_total", COUNTER, "etcd calls completed.",
-         .series = call_stats_write_handled},
-        {NULL, "grpc_server_handling_seconds", DURATIONS,
-         "Latency of etcd calls, excluding streams.", .series = call_stats_write_durations},
-    };
-    RENDER(renderer, rows);
-    if (view_of(front->node).is_recovered) {
-        etcd_server_rows(front, renderer);
-        etcd_state_rows(front, renderer);
-    }
-}
-
 /* ---- sections ---- */
 
-static const struct statistics_section sections[] = {
-    {"server", "Server", .rows = server_rows},
-    {"clients", "Clients", .rows = clients_rows},
-    {"memory", "Memory", .rows = memory_rows, .is_slow = true},
-    {"persistence", "Persistence", .rows = persistence_rows},
-    {"stats", "Stats", .rows = stats_rows},
-    {"replication", "Replication", .lines = info_replication},
-    {"raft", "Raft", .rows = raft_rows},
-    {"kvapp", "Kvapp", .rows = health_rows, .is_slow = true},
-    {"etcd", "Etcd", .rows = etcd_rows, .is_extra = true, .is_slow = true},
-    {"migration", "Migration", .rows = migration_rows, .is_extra = true},
-    {"search", "Search", .rows = search_index_rows, .is_extra = true, .is_slow = true},
-    {"cpu", "CPU", .rows = cpu_rows, .is_slow = true},
-    {"modules", "Modules", .lines = info_modules},
-    {"commandstats", "Commandstats", .lines = info_commandstats, .is_extra = true},
-    {"errorstats", "Errorstats", .lines = info_errorstats},
-    {"latencystats", "Latencystats", .lines = info_latencystats, .is_extra = true},
-    {"cluster", "Cluster", .rows = cluster_rows},
-    {"keyspace", "Keyspace", .rows = keys_rows, .lines = info_keyspace},
+const struct statistics_section statistics_sections[SECTION_COUNT] = {
+    [SECTION_SERVER] = {.name = "server", .title = "Server", .rows = server_rows},
+    [SECTION_CLIENTS] = {.name = "clients", .title = "Clients", .rows = clients_rows},
+    [SECTION_MEMORY] = {.name = "memory", .title = "Memory", .rows = memory_rows, .is_slow = true},
+    [SECTION_PERSISTENCE] = {.name = "persistence",
+                             .title = "Persistence",
+                             .rows = persistence_rows},
+    [SECTION_STATS] = {.name = "stats", .title = "Stats", .rows = stats_rows},
+    [SECTION_REPLICATION] = {.name = "replication", .title = "Replication"},
+    [SECTION_RAFT] = {.name = "raft", .title = "Raft", .rows = raft_rows},
+    [SECTION_KVAPP] = {.name = "kvapp", .title = "Kvapp", .rows = health_rows, .is_slow = true},
+    [SECTION_ETCD] = {.name = "etcd", .title = "Etcd", .is_extra = true, .is_slow = true},
+    [SECTION_MIGRATION] = {.name = "migration",
+                           .title = "Migration",
+                           .rows = migration_rows,
+                           .is_extra = true},
+    [SECTION_SEARCH] = {.name = "search", .title = "Search", .is_extra = true, .is_slow = true},
+    [SECTION_CPU] = {.name = "cpu", .title = "CPU", .rows = cpu_rows, .is_slow = true},
+    [SECTION_MODULES] = {.name = "modules", .title = "Modules"},
+    [SECTION_COMMANDSTATS] = {.name = "commandstats", .title = "Commandstats", .is_extra = true},
+    [SECTION_ERRORSTATS] = {.name = "errorstats", .title = "Errorstats"},
+    [SECTION_LATENCYSTATS] = {.name = "latencystats", .title = "Latencystats", .is_extra = true},
+    [SECTION_CLUSTER] = {.name = "cluster", .title = "Cluster"},
+    [SECTION_KEYSPACE] = {.name = "keyspace", .title = "Keyspace", .rows = keys_rows},
 };
-
-const struct statistics_table statistics_table = {sections, sizeof sections / sizeof sections[0]};

@@ -1,9 +1,9 @@
 #include "server/process/founding_guard.h"
 
 #include "cluster/node.h"
+#include "server/connections/front.h"
 #include "server/options.h"
 #include "server/process/initial_password.h"
-#include "shards/shard_health.h"
 
 #include <unistd.h>
 
@@ -39,7 +39,7 @@ void founding_guard_step(struct founding_guard *guard, const struct kvapp_node *
         return;
     }
     /* With --shard, a new cluster serves nothing until it is assembled. */
-    const bool is_split = !node->options.has_shard && server_is_sharded(node);
+    const bool is_split = !node->options.has_shard && node->front->shards->is_sharded;
     if (guard->has_recorded && !is_split) {
         return;
     }

@@ -1,8 +1,5 @@
 # `kvapp server`, which is not part of libkvapp.
 process_sources = files(
-    '../option_checks/server_check.c',
-    '../option_checks/server_options.c',
-    '../option_checks/shard_check.c',
     'audit.c',
     'cluster_options.c',
     'config_reload.c',
@@ -14,7 +11,10 @@ process_sources = files(
     'server_review.c',
     'service_manager.c',
     'settings.c',
-    '../../shards/supervisor.c',
+    'supervisor.c',
+    '../option_checks/server_check.c',
+    '../option_checks/server_options.c',
+    '../option_checks/shard_check.c',
 )
 process_lib = static_library(
     'process',

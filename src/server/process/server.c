@@ -16,7 +16,7 @@
 #include "server/process/server_review.h"
 #include "server/process/service_manager.h"
 #include "server/process/settings.h"
-#include "shards/supervisor.h"
+#include "server/process/supervisor.h"
 
 #include <inttypes.h>
 #include <signal.h>

@@ -10,6 +10,7 @@
 #include "shards/redis_cluster/moved.h"
 #include "shards/redis_cluster/slot_report.h"
 #include "shards/shards.h"
+#include "shards/slot_check.h"
 #include "store/slots/scope.h"
 
 enum { OBSTACLE_WAIT_MS = 3000 };

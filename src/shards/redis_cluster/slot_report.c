@@ -4,6 +4,7 @@
 #include "redis/replicas/replication.h"
 #include "redis/state/request_slots.h"
 #include "shards/shards.h"
+#include "shards/slot_check.h"
 #include "store/records/source.h"
 
 static struct slot_source client_of(const struct handler_call *call)
@@ -20,11 +21,11 @@ static struct slot_source client_of(const struct handler_call *call)
 static void note_key_use(const struct handler_call *call)
 {
     struct redis_connection *redis = call->redis;
-    if (redis->slot_period == call->front->slot_check.period || redis->may_span_slots ||
+    if (redis->slot_period == call->front->slot_check->period || redis->may_span_slots ||
         call->connection->console.is_active) {
         return;
     }
-    redis->slot_period = call->front->slot_check.period;
+    redis->slot_period = call->front->slot_check->period;
     const struct slot_source source = client_of(call);
     if (!slot_check_has_asker(call->front, &source)) {
         slot_check_count(call->front, slot_problem_bit(SLOT_PLAIN_CLIENT), &source);
@@ -127,7 +128,7 @@ static void put_obstacles(const struct handler_call *call)
     }
     /* While any server has a replica, it logs a checkpoint of the stream every second. */
     if (replication_count(call->front) > 0 ||
-        source_of(kv_map(kv)).written_ms > call->front->slot_check.reset_ms) {
+        source_of(kv_map(kv)).written_ms > call->front->slot_check->reset_ms) {
         obstacles[count++] = "a standby site or a Redis replica is connected, or was recently, and "
                              "cannot follow a split: stop it for good, and run `shard check reset`";
     }
@@ -156,7 +157,7 @@ static void put_findings(const struct handler_call *call, const char *reason,
 static void cmd_slotcheck(const struct handler_call *call)
 {
     struct front *front = call->front;
-    const struct slot_check *check = &front->slot_check;
+    const struct slot_check *check = front->slot_check;
     if (call->request->count > 1 + (size_t)argument_is(call->request, 1, "reset")) {
         resp_error(call->writer, "ERR syntax error");
         return;
@@ -164,7 +165,7 @@ static void cmd_slotcheck(const struct handler_call *call)
     slot_check_step(front);
     if (call->request->count > 1) {
         slot_check_reset(front);
-        front->slot_check.reset_ms = view_time_ms(front->node);
+        front->slot_check->reset_ms = view_time_ms(front->node);
     }
     size_t size = check->askers.size;
     for (size_t i = 0; i < SLOT_PROBLEMS; i++) {
@@ -172,7 +173,9 @@ static void cmd_slotcheck(const struct handler_call *call)
     }
     resp_array(call->writer, 4);
     resp_bulk_string(call->writer, view_setting(front->node, SETTING_CHECK_SLOTS));
-    resp_integer(call->writer, check->is_on ? (int64_t)(front_now_ms(front) - check->since_ms) : 0);
+    resp_integer(call->writer, front->shards->checks_slots
+                                   ? (int64_t)(front_now_ms(front) - check->since_ms)
+                                   : 0);
     put_obstacles(call);
     resp_array(call->writer, size / sizeof(struct slot_finding));
     for (size_t i = 0; i < SLOT_PROBLEMS; i++) {

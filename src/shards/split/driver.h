@@ -4,6 +4,7 @@
 
 #include "cluster/node.h"
 #include "server/connections/front.h"
+#include "shards/internal.h"
 #include "shards/shards.h"
 #include "store/slots/records.h"
 #include "wire/peer_frames/split.h"
@@ -73,7 +74,7 @@ void split_child_step(struct kvapp_node *node);
 
 static inline struct split *split_of(const struct kvapp_node *node)
 {
-    return &node->front->shards->split;
+    return &server_of(node->front->shards)->split;
 }
 
 #endif

@@ -499,3 +499,11 @@ const char *http_reason(int status)
     }
     return "Error";
 }
+
+bool http_is_from_console(const struct http_request *request)
+{
+    struct buf id = {0};
+    const bool has_id = http_query_find(request->browse_login, "session", &id);
+    buf_done(&id);
+    return has_id;
+}

@@ -82,4 +82,7 @@ const char *http_reason(int status);
 bool http_request_login(const struct http_request *request, struct buf *out, struct slice *ret_user,
                         struct slice *ret_password);
 
+/* Whether the request comes from the console, which sends `session` even before a login. */
+bool http_is_from_console(const struct http_request *request);
+
 #endif

@@ -12,8 +12,8 @@
  * It has no threads, so a server can be a fork of it. Thus all servers run the same version, even
  * after an upgrade has replaced the binary.
  */
-#ifndef SHARDS_SUPERVISOR_H
-#define SHARDS_SUPERVISOR_H
+#ifndef SERVER_PROCESS_SUPERVISOR_H
+#define SERVER_PROCESS_SUPERVISOR_H
 
 #include "config/options.h"
 #include "io/share.h"

@@ -1,4 +1,4 @@
-#include "shards/supervisor.h"
+#include "server/process/supervisor.h"
 
 #include "base/amounts.h"
 #include "base/fixed_text.h"

@@ -1,4 +1,4 @@
-#include "redis/state/key_rules.h"
+#include "store/users/key_rules.h"
 
 #include "base/amounts.h"
 #include "base/hash.h"

@@ -1,4 +1,4 @@
-#include "server/http_port/http_activity.h"
+#include "console/dashboard/http_activity.h"
 
 #include "base/json.h"
 #include "base/utf8.h"

@@ -1,6 +1,7 @@
-/* The permissions of ACL users in the etcd API, which apply until `auth enable`. */
-#ifndef ETCD_AUTH_LOGIN_ETCD_H
-#define ETCD_AUTH_LOGIN_ETCD_H
+/* What an ACL user may do outside of Redis commands: backups, administration, and etcd's API until
+ * `auth enable`. */
+#ifndef SERVER_LOGINS_ACL_RIGHTS_H
+#define SERVER_LOGINS_ACL_RIGHTS_H
 
 #include "server/logins/login.h"
 
@@ -24,8 +25,5 @@ struct acl_rights acl_rights_of_account(const struct accounts *accounts,
 /* Writes which users could take over etcd's keys although they are no administrators, or "".
  * The state must be readable. */
 void acl_explain_takeover(const struct front *front, char *text, size_t size);
-
-/* Whether etcd's own authentication has this user, or the state cannot be read at the moment. */
-bool etcd_user_may_exist(const struct front *front, struct slice name);
 
 #endif

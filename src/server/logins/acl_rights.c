@@ -1,7 +1,7 @@
-#include "etcd/auth/login_etcd.h"
+#include "server/logins/acl_rights.h"
 #include "base/hash.h"
-#include "etcd/state/auth.h"
 #include "server/connections/front.h"
+#include "server/feature.h"
 #include "server/logins/login.h"
 #include "server/logins/whole_state.h"
 
@@ -61,7 +61,7 @@ void acl_explain_takeover(const struct front *front, char *text, size_t size)
 {
     enum { NAMES_MAX = 4 };
     const struct accounts *accounts = &front->users->accounts;
-    const bool uses_acl = auth_facts(auth_items(view_map(front->node))).enabled == 0;
+    const bool uses_acl = !features_check_own_users(view_map(front->node));
     struct buf names = {0};
     size_t count = 0;
     for (size_t i = 0; i < accounts->count && uses_acl; i++) {
@@ -84,12 +84,4 @@ void acl_explain_takeover(const struct front *front, char *text, size_t size)
                        SLICE_ARGS(buf_slice(&names)));
     }
     buf_done(&names);
-}
-
-bool etcd_user_may_exist(const struct front *front, struct slice name)
-{
-    const struct map *map = view_map(front->node);
-    struct slice user;
-    return map == NULL || (name.size > 0 && name.size <= AUTH_NAME_SIZE_MAX &&
-                           auth_find(auth_items(map), AUTH_USER, name, &user));
 }

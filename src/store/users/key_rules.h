@@ -6,8 +6,8 @@
  * The rules are the call's `pattern`. The server that has authenticated the client replaces
  * whatever a restricted client has put there. An unrestricted client could only restrict itself.
  */
-#ifndef REDIS_STATE_KEY_RULES_H
-#define REDIS_STATE_KEY_RULES_H
+#ifndef STORE_USERS_KEY_RULES_H
+#define STORE_USERS_KEY_RULES_H
 
 #include "store/users/accounts.h"
 

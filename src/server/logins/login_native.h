@@ -1,6 +1,6 @@
 /* Authentication and authorization for native clients and the HTTP port. */
-#ifndef NATIVE_LOGIN_NATIVE_H
-#define NATIVE_LOGIN_NATIVE_H
+#ifndef SERVER_LOGINS_LOGIN_NATIVE_H
+#define SERVER_LOGINS_LOGIN_NATIVE_H
 
 #include "server/logins/login.h"
 

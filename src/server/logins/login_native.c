@@ -2,10 +2,10 @@
  * Authentication and authorization of native clients. A native command needs the same permissions
  * as the equivalent Redis command, so one set of ACL rules applies to both.
  */
-#include "native/login_native.h"
+#include "server/logins/login_native.h"
 #include "base/mutation.h"
-#include "etcd/auth/login_etcd.h"
 #include "server/connections/front.h"
+#include "server/logins/acl_rights.h"
 #include "server/logins/login.h"
 #include "server/logins/whole_state.h"
 #include "store/commands/call.h"

@@ -2,10 +2,10 @@
  * Every data member exports the same metrics about each shard. Their label is `of_shard`, because
  * the scrape configuration adds `shard` to all series of a server, including Prometheus's own `up`.
  */
-#include "shards/shard_rows.h"
-
 #include "server/connections/front.h"
 #include "shards/overview.h"
+#include "shards/shards_front.h"
+#include "shards/slot_check.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -73,7 +73,7 @@ static void put_transfers(const struct front *front, struct renderer *renderer)
     }
 }
 
-void shard_statistics_rows(struct front *front, struct renderer *renderer)
+static void shard_rows(struct front *front, struct renderer *renderer)
 {
     const struct shards *shards = front->shards;
     if (!shards->is_sharded ||
@@ -105,3 +105,18 @@ void shard_statistics_rows(struct front *front, struct renderer *renderer)
         }
     }
 }
+
+static void cluster_rows(struct front *front, struct renderer *renderer)
+{
+    const struct statistic rows[] = {
+        {"kvapp_slot_violations", "kvapp_slot_violations_total", COUNTER,
+         "Requests that break the slot rules. They are counted unless check-slots is off.",
+         .value = front->slot_check->failure_count, .is_reset = true},
+    };
+    RENDER(renderer, rows);
+    shard_rows(front, renderer);
+}
+
+statistics_rows_fn *const shards_statistics[SECTION_COUNT] = {
+    [SECTION_CLUSTER] = cluster_rows,
+};

@@ -1,7 +1,7 @@
 /* The page /activity: the activity report of this server, as JSON. A request makes the server
  * count for some seconds (server/connections/activity.h). */
-#ifndef SERVER_HTTP_PORT_HTTP_ACTIVITY_H
-#define SERVER_HTTP_PORT_HTTP_ACTIVITY_H
+#ifndef CONSOLE_DASHBOARD_HTTP_ACTIVITY_H
+#define CONSOLE_DASHBOARD_HTTP_ACTIVITY_H
 
 #include "base/bytes.h"
 
