@@ -139,7 +139,8 @@ static void only_writes_that_change_something_are_effects(void **state)
     (void)put(&world->driver, "a", "1");
     fork_store(world);
     add(world, (struct command){.operation = OPERATION_GET, .key = text("a")});
-    add(world, (struct command){.operation = OPERATION_DELETE, .key = text("missing")});
+    add(world, (struct command){
+                   .operation = OPERATION_RENAME, .key = text("missing"), .target = text("b")});
     add(world,
         (struct command){.operation = OPERATION_APPEND, .key = text("a"), .value = text("x")});
     add(world, (struct command){.operation = OPERATION_ADD, .key = text("a"), .number = 1});
