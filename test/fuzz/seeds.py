@@ -24,10 +24,19 @@ def text_of(name):
         return file.read()
 
 
+def find_all(pattern: str, files: str) -> list[str]:
+    """The matches in the files of a glob. It fails without any, so that no move goes unnoticed."""
+    found = [match for name in sorted(glob.glob(files, root_dir=TESTS, recursive=True))
+             for match in re.findall(pattern, text_of(name), re.MULTILINE)]
+    if not found:
+        raise LookupError(f"nothing in {files} matches {pattern}")
+    return found
+
+
 def requests_of(name):
     """The bytes after each < of a file of recorded requests."""
     escapes = {"r": b"\r", "n": b"\n", "t": b"\t"}
-    for line in re.findall("^< (.*)$", text_of(name), re.MULTILINE):
+    for line in find_all("^< (.*)$", name):
         yield b"".join(
             bytes.fromhex(piece[2:]) if piece.startswith("\\x") else
             escapes.get(piece[1:], piece[-1:].encode()) if piece.startswith("\\") else
@@ -35,12 +44,11 @@ def requests_of(name):
 
 
 def resp():
-    """The recorded requests, and one for each command about connections or the server."""
+    """The recorded requests, and one for each command without a call number."""
     yield from requests_of("redis/state/resp.txt")
-    for path in sorted(glob.glob(TESTS + "/../src/front/redis/**/*.c", recursive=True)):
-        row = r'\.name = (?:WITH_DEFAULTS\()?"([a-z._|-]+)"\)?,\s+\.arity'
-        for name in re.findall(row, text_of(path)):
-            yield name.replace("|", " ").encode() + b" 1 a\r\n"
+    row = r'\.name = (?:WITH_DEFAULTS\()?"([a-z._|-]+)"\)?,\s+\.arity'
+    for name in find_all(row, "../src/**/*.c"):
+        yield name.replace("|", " ").encode() + b" 1 a\r\n"
 
 
 def http():
@@ -75,10 +83,9 @@ def config():
 
 def rdb():
     """Files of many versions, values of DUMP, and types that no sample has."""
-    for path in sorted(glob.glob(os.path.join(TESTS, "types/rdb/*.txt"))):
-        yield bytes.fromhex("".join(re.findall("^< (.*)$", text_of(path), re.MULTILINE)))
-    for value in re.findall(r'^    "([0-9a-f]+)",$', text_of("redis/commands_dump.py"),
-                            re.MULTILINE):
+    for lines in find_all(r"(?:^< .*\n)+", "types/rdb/*.txt"):
+        yield bytes.fromhex(lines.replace("<", ""))
+    for value in find_all(r'^    "([0-9a-f]+)",$', "redis/commands_dump.py"):
         yield bytes.fromhex(value)[:-10]
     yield b"\x09\x0b\x02\x01a\x01\x00b\x01c\x01\x01de\xff"  # a zipmap
     yield b"\x07\x81" + bytes(range(8)) + b"\x02\x05\x04" + bytes(8) + b"\x05\x01x\x00"  # a module
