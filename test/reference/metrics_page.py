@@ -15,7 +15,8 @@ from certificates import Authority
 from cluster import HOST, Cluster, Environment, Server
 from sharded_cluster import Shards
 
-TABLES = pathlib.Path(__file__).resolve().parents[2] / "src/server/metrics"
+SOURCES = pathlib.Path(__file__).resolve().parents[2] / "src"
+TABLES = ("server/metrics/table.c", "*/statistics.c")
 # The page lists the values of these labels. Those of other labels depend on the cluster.
 ENUMERATED_LABELS = ("event", "of", "phase", "problem", "protocol", "result")
 
@@ -111,11 +112,14 @@ def missing_from(metrics: dict[str, Metric], wanted: set[str]) -> list[str]:
 
 
 def names_in_source() -> set[str]:
-    """The metrics of the table's rows, in which a type follows the name."""
-    source = "".join(path.read_text(encoding="utf-8") for path in TABLES.glob("*.c"))
-    names = re.findall(r'"(\w+)",\s+[A-Z]+,', source)
-    assert names, "%s has no rows" % TABLES
-    return set(names)
+    """The metrics of the core's and the features' rows, in which a type follows the name."""
+    names = set()
+    for pattern in TABLES:
+        source = "".join(path.read_text(encoding="utf-8") for path in SOURCES.glob(pattern))
+        found = re.findall(r'"(\w+)",\s+[A-Z]+,', source)
+        assert found, "src/%s has no rows" % pattern
+        names.update(found)
+    return names
 
 
 def add_metrics_of_shards(metrics: dict[str, Metric], server: Server) -> None:
