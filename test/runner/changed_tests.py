@@ -3,7 +3,8 @@ Chooses the tests of changed files for `./dev test changed`. It is a quick guess
 replace the gate.
 
 A file in test selects the programs that contain or import it. A file in src selects the programs in
-the directory of test that mirrors it, and those that are named after the file or its directory.
+the directory of test that mirrors it, the quick unit tests of its whole top-level directory, and
+the programs that are named after the file or its directory.
 Files that nearly every test depends on, or that no test is named after, select the quick tests.
 """
 
@@ -27,6 +28,11 @@ def mirror_of(directory: str, programs: list[Program]) -> list[Program]:
     return []
 
 
+def unit_tests_below(directory: str, programs: list[Program]) -> list[Program]:
+    return [program for program in programs if program.main_source.startswith(directory + "/")
+            and not {"cases", "full"} & set(program.suites)]
+
+
 def named_after(path: str, programs: list[Program]) -> list[Program]:
     words = os.path.splitext(path)[0].split("/")[-2:]
     return [program for program in programs
@@ -45,7 +51,8 @@ def users_of(path: str, programs: list[Program]) -> list[Program]:
 def programs_for(path: str, programs: list[Program]) -> list[Program]:
     top, _, rest = path.partition("/")
     if top == "src":
-        return mirror_of(os.path.dirname("test/" + rest), programs) + named_after(path, programs)
+        return (mirror_of(os.path.dirname("test/" + rest), programs) + named_after(path, programs)
+                + unit_tests_below("test/" + rest.partition("/")[0], programs))
     if top == "test":
         return users_of(path, programs)
     if top in ("dev", "deploy"):

@@ -35,6 +35,12 @@ def a_source_file_selects_the_tests_of_its_directory_and_its_name(env: Environme
 
 
 @case(only="portable")
+def a_source_file_selects_the_unit_tests_of_neighboring_directories(env: Environment) -> None:
+    found = selected(env, "src/store/records/settings.c")
+    expect({"kv_backups", "kv_snapshot"} <= found and "quick" not in found, "the store:", found)
+
+
+@case(only="portable")
 def a_file_that_all_tests_need_selects_the_quick_tests(env: Environment) -> None:
     for path in "test/lib/cluster.py", "meson.build", "include/kvapp/err.h":
         expect_equal(selected(env, path), {"tidy", "quick"}, path)
