@@ -18,7 +18,8 @@ GLOBAL = (r"^(?!static\b|typedef\b|extern\b|\s)(?:(?:__attribute__\(\(.*?\)\)|\[
           r"[\w *]*?\b(?<!struct )([a-z]\w*)")
 DEFINITION = re.compile(GLOBAL + r"(?:[(\[;]| =)", re.MULTILINE)
 DECLARATION = re.compile(GLOBAL + r"\([^{};]*;", re.MULTILINE)
-EXTERN = re.compile(r"^extern\b[^{};]*;", re.MULTILINE)
+# The declaration may also define its struct.
+EXTERN = re.compile(r"^extern \w[^{};]*(?:\{[^{}]*\}[^{};]*)?;", re.MULTILINE)
 MACRO = re.compile(r"^#define (?:.*\\\n)*.*", re.MULTILINE)
 # These macros define NAME_encode and NAME_decode.
 MESSAGE = re.compile(r"^DEFINE_MESSAGE\w*\((\w+)", re.MULTILINE)
