@@ -33,8 +33,6 @@ server_sources = files(
     'logins/acl_rights.c',
     'logins/certificates.c',
     'logins/current_rules.c',
-    'logins/keyspaces.c',
-    'logins/leader_users.c',
     'logins/login.c',
     'logins/login_native.c',
     'logins/whole_state.c',

@@ -2,7 +2,6 @@
 
 #include "server/connections/front.h"
 #include "server/logins/acl_rights.h"
-#include "server/logins/keyspaces.h"
 #include "server/logins/login.h"
 #include "store/commands/command_table.h"
 #include "store/users/check.h"

@@ -5,7 +5,7 @@
 #include "base/prng.h"
 #include "server/connections/front.h"
 #include "server/connections/size_report.h"
-#include "server/logins/keyspaces.h"
+#include "server/logins/acl_rights.h"
 #include "store/commands/call.h"
 #include "store/encoding/command_iterator.h"
 

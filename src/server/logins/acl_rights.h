@@ -3,6 +3,7 @@
 #ifndef SERVER_LOGINS_ACL_RIGHTS_H
 #define SERVER_LOGINS_ACL_RIGHTS_H
 
+#include "server/connections/connections.h"
 #include "server/logins/login.h"
 
 /* All fields are 0 if the user does not exist or is disabled. */
@@ -25,5 +26,14 @@ struct acl_rights acl_rights_of_account(const struct accounts *accounts,
 /* Writes which users could take over etcd's keys although they are no administrators, or "".
  * The state must be readable. */
 void acl_explain_takeover(const struct front *front, char *text, size_t size);
+
+/* ---- the keyspaces that a user may access; key rules apply in addition ---- */
+
+bool keyspaces_may_select(const struct client_connection *connection, unsigned database);
+
+/* Returns a bit for each keyspace of store/kv/memory_scan.h. The etcd keyspace requires
+ * +kv.etcd, and after `auth enable` also the ability to take a backup. The server must have loaded
+ * its data. */
+uint32_t keyspaces_of(const struct client_connection *connection);
 
 #endif

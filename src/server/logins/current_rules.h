@@ -39,4 +39,13 @@ bool rules_are_of_older_shard(const struct front *front);
 /* Why a command fails while the rules are not current. */
 extern const char old_rules_sentence[];
 
+/* ---- comparing a lagging follower's users with those of its leader ---- */
+
+/* Reads the leader's users. The result goes to the caller. Returns false if the leader cannot be
+ * asked now. */
+bool leader_users_ask(struct front *front, struct caller *caller);
+
+/* Whether this server has the users of a successful result. */
+bool leader_users_match(struct front *front, const struct result *result);
+
 #endif

@@ -6,7 +6,7 @@
 #include "io/tls.h"
 #include "server/connections/front.h"
 #include "server/feature.h"
-#include "server/logins/leader_users.h"
+#include "server/logins/current_rules.h"
 #include "store/commands/call.h"
 #include "store/records/users.h"
 
