@@ -1,4 +1,5 @@
-#include "tools/backup/commands_backup.h"
+/* The command `backup`: resolves the destination, and takes one backup or runs a schedule. */
+#include "tools/shell/handlers.h"
 
 #include "base/amounts.h"
 #include "config/program/clock.h"

@@ -10,7 +10,7 @@
 #include "client/client.h"
 #include "config/program/clock.h"
 #include "tools/backup/publisher.h"
-#include "tools/common/shard_wait.h"
+#include "tools/common/shard_choice.h"
 #include "tools/common/spool.h"
 
 #include <errno.h>

@@ -4,6 +4,7 @@
 #include "client/client.h"
 #include "config/config_file.h"
 #include "config/options.h"
+#include "config/program/clock.h"
 #include "tools/common/cli.h"
 #include "tools/connection/shard_discovery.h"
 
@@ -111,5 +112,24 @@ void shard_choice_pin(struct kvapp_client_options *options, const struct shard_d
         buf_done(&members);
         options->cluster = list;
         options->client_port_offset = directory->rows[shard].client_port_offset;
+    }
+}
+
+/* ---- waiting for a split ---- */
+
+enum { NS_PER_MS = 1000000, POLL_MS = 20 };
+
+int shard_await_own_state(struct kvapp_client *client, const struct kvapp_client_options *options)
+{
+    const uint64_t until_ns = clock_now_ns() + (uint64_t)options->timeout_ms * NS_PER_MS;
+    for (;;) {
+        struct shard_report report = {0};
+        const int err = client_shard_report(client, true, &report);
+        free(report.directory);
+        if (err != 0 || report.phase != SPLIT_FROZEN || report.child != options->shard ||
+            clock_now_ns() >= until_ns) {
+            return err;
+        }
+        (void)kvapp_client_run(client, POLL_MS);
     }
 }

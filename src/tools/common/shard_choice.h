@@ -1,4 +1,5 @@
-/* The option --shard of the tools that connect to a cluster. */
+/* For the tools that connect to a cluster: the option --shard, and the wait for a split before a
+ * shard's state is copied. */
 #ifndef TOOLS_COMMON_SHARD_CHOICE_H
 #define TOOLS_COMMON_SHARD_CHOICE_H
 
@@ -23,5 +24,12 @@ bool shard_choice_apply(struct cli_connection *connection);
  * from the directory, and are stored in `list`. */
 void shard_choice_pin(struct kvapp_client_options *options, const struct shard_directory *directory,
                       size_t shard, char list[SHARD_LIST_SIZE]);
+
+/*
+ * Asks the leader which shard its state is. The directory lists a child shortly before that child
+ * takes its slots, so this waits while the state is still the frozen one of the parent, for at most
+ * the client's timeout. The caller must still check the copy. Returns 0 or an error of the client.
+ */
+int shard_await_own_state(struct kvapp_client *client, const struct kvapp_client_options *options);
 
 #endif

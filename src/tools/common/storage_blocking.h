@@ -8,7 +8,7 @@
 #include "log/identity.h"
 #include "log/snapshot.h"
 #include "log/snapshot_walk.h"
-#include "tools/common/progress.h"
+#include "tools/common/terminal.h"
 
 struct backup_facts;
 struct kv;

@@ -3,7 +3,7 @@
 #include "base/address_list.h"
 #include "base/fixed_text.h"
 #include "config/config_file.h"
-#include "tools/common/question.h"
+#include "tools/common/terminal.h"
 
 #include <errno.h>
 #include <netdb.h>

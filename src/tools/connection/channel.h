@@ -1,6 +1,6 @@
 /*
- * The blocking connection of all tools: connecting, TLS, timeouts and Ctrl-C. resp_channel.h,
- * grpc_channel.h and http_channel.h add the protocols.
+ * The blocking connection of all tools: connecting, TLS, timeouts and Ctrl-C. resp_channel.h
+ * and grpc_channel.h add protocols.
  *
  * A wait runs the event loop, so other channels on the same io continue to send and receive. After
  * a failure, `error` says why, and all calls fail until the channel is connected again. Bytes that

@@ -7,7 +7,7 @@
 #include "store/commands/call.h"
 #include "store/users/user.h"
 #include "tools/common/exit_status.h"
-#include "tools/common/shell_quote.h"
+#include "tools/common/terminal.h"
 #include "tools/data_reader/named_parts.h"
 #include "types/json/path.h"
 

@@ -4,7 +4,7 @@
 #include "config/program/clock.h"
 #include "tools/backup/place.h"
 #include "tools/common/exit_status.h"
-#include "tools/common/shell_quote.h"
+#include "tools/common/terminal.h"
 #include "tools/common/time_text.h"
 #include "tools/data_reader/logged_writes.h"
 #include "tools/history/archive_history.h"

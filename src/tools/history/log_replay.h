@@ -9,7 +9,7 @@
 #include "base/pause.h"
 #include "config/options.h"
 #include "io/crash.h"
-#include "tools/common/progress.h"
+#include "tools/common/terminal.h"
 #include "tools/history/moment.h"
 #include "wire/peer_frames/quarantine.h"
 

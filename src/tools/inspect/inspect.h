@@ -5,8 +5,7 @@
  *     inspect_history.c   restorable ranges and searches, also for archives
  *     suggestion.c        the undo and rewind commands that follow a search
  *     inspect_shards.c    repeats the inspection for each shard
- *     verify.c            prints the findings; verify_archive.c: those of an archive;
- *                         verify_shards.c: those of several shards
+ *     verify.c            prints the findings, also those of an archive or of several shards
  */
 #ifndef TOOLS_INSPECT_INSPECT_H
 #define TOOLS_INSPECT_INSPECT_H

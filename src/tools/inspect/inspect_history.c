@@ -11,8 +11,7 @@
 
 #include "base/amounts.h"
 #include "base/escape.h"
-#include "tools/common/progress.h"
-#include "tools/common/shell_quote.h"
+#include "tools/common/terminal.h"
 #include "tools/common/time_text.h"
 #include "tools/data_reader/write_search.h"
 #include "tools/history/history_place.h"

@@ -8,7 +8,7 @@
  */
 #include "tools/inspect/inspect.h"
 
-#include "tools/common/shell_quote.h"
+#include "tools/common/terminal.h"
 #include "tools/data_reader/write_search.h"
 #include "tools/history/history_place.h"
 #include "tools/history/shard_places.h"

@@ -1,7 +1,7 @@
 #include "tools/inspect/suggestion.h"
 
 #include "store/commands/internal_call.h"
-#include "tools/common/shell_quote.h"
+#include "tools/common/terminal.h"
 #include "tools/data_reader/write_search.h"
 
 #include <inttypes.h>

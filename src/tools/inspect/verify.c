@@ -1,17 +1,19 @@
 /* kvapp verify: reads every byte of a data directory, a backup or an archive, and reports what is
  * wrong and what a server would do about it. */
+#include "config/options.h"
 #include "store/kv/kv.h"
+#include "tools/archive/catalog.h"
 #include "tools/backup/backup_file.h"
 #include "tools/backup/place.h"
+#include "tools/backup/set_files.h"
 #include "tools/common/exit_status.h"
 #include "tools/common/shard_facts.h"
 #include "tools/common/storage_blocking.h"
 #include "tools/history/archive_history.h"
 #include "tools/history/directory_history.h"
 #include "tools/history/log_replay.h"
+#include "tools/history/shard_places.h"
 #include "tools/inspect/inspect.h"
-#include "tools/inspect/verify_archive.h"
-#include "tools/inspect/verify_shards.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -134,6 +136,188 @@ static int verify_backup(const char *word, const char *unlisted)
     backup_file_close(&file);
     return fflush(stdout) == 0 ? exit_status
                                : tool_error("verify", EXIT_USAGE, "cannot write the output");
+}
+
+/* ---- an archive ---- */
+
+/* kvapp verify for an archive: reads every backup and every log object. */
+
+/* Replays from a base to the next one, or to the end of its range. */
+static bool apply_from(struct log_replay *replay, struct history *history, size_t position)
+{
+    const struct history_base *base = &history->bases[position];
+    const bool has_next = position + 1 < history->base_count && base[1].range == base->range;
+    const struct moment_target from = {.kind = MOMENT_REVISION, .value = base->at.index};
+    const struct moment_target to = {.kind = has_next ? MOMENT_REVISION : MOMENT_END,
+                                     .value = has_next ? base[1].at.index : 0};
+    replay->moment.chain = history->ranges[base->range].chain;
+    log_replay_begin(replay);
+    const bool is_applied =
+        moment_load(&replay->moment, history, from) && moment_advance(&replay->moment, to);
+    log_replay_end(replay);
+    moment_done(&replay->moment);
+    return is_applied;
+}
+
+/* Returns how many bases have failed. */
+static size_t apply_archived_log(struct log_replay *replay, struct history *history)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < history->base_count; i++) {
+        if (!apply_from(replay, history, i)) {
+            printf("%s\n", history->error);
+            count++;
+        }
+    }
+    return count;
+}
+
+/* Returns their number. */
+static size_t print_problems(struct history *history)
+{
+    const struct catalog *catalog = archive_history_catalog(history);
+    printf("%.*s", SLICE_ARGS(buf_slice(&catalog->problems)));
+    const size_t count = history->range_count;
+    if (count > 0 &&
+        history->ranges[count - 1].chain == catalog->chains[catalog->chain_count - 1].tail.chain) {
+        return catalog->problem_count;
+    }
+    printf("%s: no intact backup precedes the newest part of the log, so that part cannot be "
+           "restored\n",
+           history->name);
+    return catalog->problem_count + 1;
+}
+
+/* Prints the problems and the restorable ranges. Returns an exit status. */
+static int verify_archive(const char *word, const struct options *options)
+{
+    char error[HISTORY_ERROR_SIZE];
+    struct log_replay replay;
+    if (options_given(options, OPTION_SKIP)) {
+        return tool_error("verify", EXIT_USAGE, "--skip needs a data directory");
+    }
+    CHECK(log_replay_init(&replay, word, options, error, sizeof error));
+    struct history *history = archive_history_open(word, ARCHIVE_CHECK_ALL, error, sizeof error);
+    if (history == NULL) {
+        return tool_error("verify", EXIT_USAGE, "%s", error);
+    }
+    const bool applies = options_number(options, OPTION_APPLY) != 0;
+    size_t count = applies ? apply_archived_log(&replay, history) : 0;
+    count += print_problems(history);
+    if (count == 0) {
+        printf("%s: no problems found: ", word);
+    } else {
+        printf("%s: %zu %s found: ", word, count, count == 1 ? "problem" : "problems");
+    }
+    const struct catalog *catalog = archive_history_catalog(history);
+    printf("%zu %s, %zu log %s%s\n", catalog->backup_count,
+           catalog->backup_count == 1 ? "backup" : "backups", catalog->object_count,
+           catalog->object_count == 1 ? "object" : "objects",
+           applies && count == 0 ? ", and all entries can be applied" : "");
+    inspect_print_ranges(history, false);
+    history_free(history);
+    return inspect_flush("verify", count == 0 ? EXIT_DONE : EXIT_FAILED);
+}
+
+/* ---- several shards ---- */
+
+/* kvapp verify for the backups, archives or data directories of several shards. */
+
+static int worse(int one, int other)
+{
+    return one > other ? one : other;
+}
+
+static int verify_set(const struct backup_set *set)
+{
+    const size_t count = set->manifest.count;
+    size_t problems = 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct manifest_file *listed = &set->manifest.files[i];
+        char error[HISTORY_ERROR_SIZE];
+        struct backup_file file;
+        if (backup_set_open_file(set, i, &file, error, sizeof error)) {
+            printf("%s: valid backup up to revision %" PRIu64 " of cluster %016" PRIx64
+                   ", which is shard %zu of %zu\n",
+                   file.name, listed->backup.index, listed->cluster_id, i, count);
+            backup_file_close(&file);
+        } else {
+            printf("%s\n", error);
+            problems++;
+        }
+        (void)fflush(stdout);
+    }
+    if (problems == 0) {
+        printf("%s: valid backup of all %zu shards\n", set->path, count);
+        return EXIT_DONE;
+    }
+    printf("%s: %zu of %zu shards cannot be restored; do not rely on this backup\n", set->path,
+           problems, count);
+    return EXIT_FAILED;
+}
+
+/* Checks the archived logs beside a set. --apply fails for a shard that has none. */
+static int verify_archives(const struct shard_places *places, const struct options *options)
+{
+    int exit_status = EXIT_DONE;
+    for (size_t i = 0; i < places->count; i++) {
+        char error[HISTORY_ERROR_SIZE];
+        const enum archive_log log = archive_history_find_log(places->at[i], error, sizeof error);
+        if (log != ARCHIVE_LOG_NONE || options_number(options, OPTION_APPLY) != 0) {
+            printf("\n");
+            (void)fflush(stdout);
+            exit_status = worse(exit_status, verify_place(places->at[i], options));
+        }
+    }
+    /* The shards' histories may begin with this log, from before the first split. */
+    char ignored[HISTORY_ERROR_SIZE];
+    if (archive_history_find_log(places->set.place, ignored, sizeof ignored) == ARCHIVE_LOG_FOUND) {
+        printf("\n");
+        (void)fflush(stdout);
+        exit_status = worse(exit_status, verify_place(places->set.place, options));
+    }
+    return exit_status;
+}
+
+/* A machine need not have every shard, so only a manifest proves that none is missing. */
+static int verify_subdirectories(const struct shard_places *places, const char *word,
+                                 const struct options *options)
+{
+    bool has_backups = false;
+    for (size_t i = 0; i < places->count; i++) {
+        has_backups = has_backups || archive_history_is_at(places->at[i]);
+    }
+    int exit_status = EXIT_DONE;
+    for (size_t i = 0; i < places->count; i++) {
+        struct stat about;
+        if (has_backups && !archive_history_is_at(places->at[i])) {
+            printf("the backup of shard %zu is missing: %s has none\n", i, places->at[i]);
+        } else if (stat(places->at[i], &about) == 0) {
+            exit_status = worse(exit_status, verify_place(places->at[i], options));
+        }
+        (void)fflush(stdout);
+    }
+    if (has_backups) {
+        printf("%s has no manifest, so no backup of all shards was completed there\n", word);
+    }
+    return worse(exit_status, has_backups ? EXIT_FAILED : EXIT_DONE);
+}
+
+/* `word` is the user's argument. Returns the exit status. */
+static int verify_shards(const struct shard_places *places, const char *word,
+                         const struct options *options)
+{
+    if (options_given(options, OPTION_SKIP)) {
+        return tool_error("verify", EXIT_USAGE, "--skip needs the data directory of one shard");
+    }
+    if (!places->has_set) {
+        return inspect_flush("verify", verify_subdirectories(places, word, options));
+    }
+    int exit_status = verify_set(&places->set);
+    if (strcmp(word, places->set.path) != 0 || options_number(options, OPTION_APPLY) != 0) {
+        exit_status = worse(exit_status, verify_archives(places, options));
+    }
+    return inspect_flush("verify", exit_status);
 }
 
 /* ---- a data directory ---- */

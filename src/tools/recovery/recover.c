@@ -14,14 +14,14 @@
 #include "store/kv/kv.h"
 #include "tools/common/exit_status.h"
 #include "tools/common/shard_facts.h"
-#include "tools/common/shell_quote.h"
 #include "tools/common/storage_blocking.h"
+#include "tools/common/terminal.h"
 #include "tools/history/directory_history.h"
 #include "tools/history/log_replay.h"
 #include "tools/recovery/data_dir_replace.h"
 #include "tools/recovery/new_revisions.h"
 #include "tools/recovery/recover_candidates.h"
-#include "tools/recovery/restore_users.h"
+#include "tools/recovery/restore_access.h"
 #include "wire/peer_frames/membership.h"
 
 #include <inttypes.h>

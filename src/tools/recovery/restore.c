@@ -39,9 +39,8 @@
 #include "tools/history/later_log.h"
 #include "tools/recovery/data_dir_replace.h"
 #include "tools/recovery/new_revisions.h"
+#include "tools/recovery/restore_access.h"
 #include "tools/recovery/restore_shard.h"
-#include "tools/recovery/restore_trust.h"
-#include "tools/recovery/restore_users.h"
 #include "wire/peer_frames/membership.h"
 
 #include <inttypes.h>

@@ -11,7 +11,7 @@
 #include "store/kv/kv.h"
 #include "tools/common/exit_status.h"
 #include "tools/common/shard_facts.h"
-#include "tools/common/shell_quote.h"
+#include "tools/common/terminal.h"
 #include "tools/common/time_text.h"
 #include "tools/history/history_place.h"
 #include "tools/history/log_replay.h"

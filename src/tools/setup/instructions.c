@@ -3,7 +3,7 @@
 #include "base/escape.h"
 #include "base/version.h"
 #include "io/address.h"
-#include "tools/common/shell_quote.h"
+#include "tools/common/terminal.h"
 
 #include <inttypes.h>
 #include <limits.h>

@@ -28,7 +28,7 @@ void instructions_print_start(const struct instructions *instructions);
 /* For a machine whose file has a new section, and whose service may be running. */
 void instructions_print_reload(const struct instructions *instructions);
 
-/* For running servers whose files have new certificates (install.h). */
+/* For running servers whose files have new certificates (`kvapp cert --install`). */
 void instructions_print_update(const struct instructions *instructions);
 
 /* Prints the command that sets KVAPP_CONFIG, unless tools already find the administrator's file. */

@@ -3,7 +3,7 @@
 #include "base/assert.h"
 #include "config/program/config_save.h"
 #include "tools/common/exit_status.h"
-#include "tools/common/shell_quote.h"
+#include "tools/common/terminal.h"
 #include "tools/setup/host_list.h"
 #include "tools/setup/instructions.h"
 

@@ -47,7 +47,7 @@ struct cli {
     bool has_redis_syntax;     /* --redis-syntax */
     bool is_multi_ahead;       /* During `watch`: a later line of the input begins a transaction. */
     bool has_failed_login;     /* Commands are refused until `auth` succeeds. */
-    bool is_cluster_confirmed; /* confirmation.h */
+    bool is_cluster_confirmed; /* by the user: dispatch.c */
     uint32_t timeout_ms;
     bool verbose;     /* after each command, print the leader and the time it took */
     FILE *remarks;    /* where `verbose` prints */

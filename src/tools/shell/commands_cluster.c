@@ -1,4 +1,5 @@
-#include "tools/shell/commands_cluster.h"
+/* The commands `found`, `leader`, `snapshot` and `upgrade`. */
+#include "tools/shell/handlers.h"
 
 #include "client/snapshot.h"
 #include "tools/connection/found.h"

@@ -1,10 +1,12 @@
 /*
+ * The command `config`: shows and changes the options of running servers.
+ *
  * Each server has its own options, so a command goes to every data member, or only to the one that
  * --node-id names. A listing groups the servers that have the same value. Cluster-wide settings are
  * in the store, and one call reads or changes them. Redis's parameters, such as `save`, go over
  * Redis connections.
  */
-#include "tools/shell/commands_config.h"
+#include "tools/shell/handlers.h"
 
 #include "config/config_file.h"
 #include "config/review.h"

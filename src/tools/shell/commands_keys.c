@@ -1,4 +1,5 @@
-#include "tools/shell/commands_keys.h"
+/* The commands for single keys, and for writes with an unknown outcome. */
+#include "tools/shell/handlers.h"
 
 #include "tools/shell/keyspace/keyspace.h"
 #include "tools/shell/shell_words.h"

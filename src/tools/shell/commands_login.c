@@ -1,11 +1,12 @@
-#include "tools/shell/commands_login.h"
+/* The command `user`, which gives a user a random password and prints how to connect with it. */
+#include "tools/shell/handlers.h"
 
 #include "base/assert.h"
 #include "base/memory.h"
 #include "config/program/clock.h"
 #include "config/program/config_save.h"
 #include "store/commands/call.h"
-#include "tools/common/shell_quote.h"
+#include "tools/common/terminal.h"
 #include "tools/setup/cluster_directory.h"
 #include "tools/setup/running_options.h"
 #include "tools/shell/commands_revoke.h"

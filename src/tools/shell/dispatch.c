@@ -2,11 +2,13 @@
 #include "tools/shell/commands.h"
 
 #include "base/memory.h"
+#include "base/number.h"
 #include "config/program/clock.h"
 #include "config/review.h"
+#include "store/commands/call.h"
+#include "tools/common/terminal.h"
+#include "tools/common/unnamed_cluster.h"
 #include "tools/shell/command_help.h"
-#include "tools/shell/confirmation.h"
-#include "tools/shell/data_commands/ambiguity.h"
 #include "tools/shell/data_commands/notes.h"
 #include "tools/shell/keyspace/keyspace.h"
 #include "tools/shell/shard_admin/scope.h"
@@ -16,6 +18,180 @@
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
+
+/* ---- confirmations ---- */
+
+/* The confirmation that a flush needs in the interactive shell, and that a harmful command needs if
+ * its cluster is unnamed (common/unnamed_cluster.h). */
+
+/* The first matching row counts. For other commands, the flags in the command table decide. */
+static const struct {
+    const char *commands;
+    const char *subcommands; /* NULL: any arguments */
+    enum harm harm;
+} harms[] = {
+    {"flushall flushdb swapdb delete-range ft.drop ft.dropindex", NULL, HARM_DESTROYS},
+    {"eval evalsha fcall debug shutdown", NULL, HARM_DESTROYS},
+    {"function", "flush delete restore", HARM_DESTROYS},
+    {"quarantine", "void", HARM_DESTROYS},
+    {"put put-if delete delete-if cancel user revoke leader failover", NULL, HARM_CHANGES},
+    {"publish spublish found", NULL, HARM_CHANGES},
+    {"acl", "setuser deluser", HARM_CHANGES},
+    {"client", "kill pause unblock", HARM_CHANGES},
+    {"config ft.config", "set save", HARM_CHANGES},
+    {"function script", "load flush kill", HARM_CHANGES},
+    {"member", "add promote remove replace move", HARM_CHANGES},
+    {"shard", "assemble move split cancel", HARM_CHANGES},
+    {"upgrade", "finish", HARM_CHANGES},
+};
+
+static enum harm harm_of(const struct cli_call *call)
+{
+    const struct slice name = slice_of_string(call->command->name);
+    const struct slice first = call->count > 0 ? call->arguments[0] : slice_of_string("");
+    if (call->options != NULL && options_number(call->options, OPTION_DRY_RUN) != 0) {
+        return HARM_NONE;
+    }
+    for (size_t i = 0; i < sizeof harms / sizeof harms[0]; i++) {
+        if (slice_is_one_of(name, harms[i].commands) &&
+            (harms[i].subcommands == NULL || slice_is_one_of(first, harms[i].subcommands))) {
+            return harms[i].harm;
+        }
+    }
+    const struct command_row *row = command_row_of(name, first);
+    row = row != NULL ? row : command_row_named(name);
+    return row != NULL && (row->flags & ROW_WRITES) != 0 ? HARM_CHANGES : HARM_NONE;
+}
+
+static enum exit_status ask_about_flush(struct cli *cli, bool is_all)
+{
+    char databases[32] = "all databases";
+    if (!is_all) {
+        (void)snprintf(databases, sizeof databases, "database %u", cli->keyspace);
+    }
+    char shard[32] = "";
+    if (cli->connection->options.has_shard) {
+        (void)snprintf(shard, sizeof shard, "shard %u of ", cli->connection->options.shard);
+    }
+    return question_ask("Delete every key in %s of %sthe cluster %s?", databases, shard,
+                        cli->connection->options.cluster)
+               ? EXIT_DONE
+               : output_refusal(&cli->output, "cancelled", "not confirmed, so nothing was deleted");
+}
+
+/* Returns EXIT_DONE if the command may run; otherwise it has printed an error. A refusal also ends
+ * a file of commands, because its other lines are meant for the same cluster. */
+static enum exit_status confirmation_get(struct cli *cli, const struct cli_call *call)
+{
+    const char *name = call->command->name;
+    const enum harm harm = cli->connection == NULL ? HARM_NONE : harm_of(call);
+    if (harm == HARM_NONE) {
+        return EXIT_DONE;
+    }
+    const struct options *given = cli->connection->given;
+    const bool is_at_risk = !cli->is_cluster_confirmed && unnamed_cluster_is_at_risk(given, harm);
+    /* A command line that names its cluster may be part of a script, which must not stop to ask. */
+    if (slice_is_one_of(slice_of_string(name), "flushall flushdb") && question_is_possible() &&
+        (is_at_risk || cli->output.program == NULL)) {
+        (void)fflush(cli->output.out);
+        return ask_about_flush(cli, strcmp(name, "flushall") == 0);
+    }
+    if (!is_at_risk) {
+        return EXIT_DONE;
+    }
+    char error[OPTIONS_ERROR_SIZE];
+    (void)fflush(cli->output.out);
+    cli->is_cluster_confirmed = unnamed_cluster_confirm(given, harm, name, error, sizeof error);
+    if (cli->is_cluster_confirmed) {
+        return EXIT_DONE;
+    }
+    cli->quit = !question_is_possible();
+    return output_refusal(&cli->output, "cancelled", "%s", error);
+}
+
+/* ---- ambiguous lines ---- */
+
+/*
+ * Some lines mean one thing to this client and another to redis-cli, such as `EXPIRE key 60`. Where
+ * the author may have meant either, the line is refused before it changes anything. The error names
+ * the unambiguous spellings. --redis-syntax chooses redis-cli's meaning for all lines.
+ */
+
+static enum exit_status check_expire(struct cli *cli, const struct cli_call *call)
+{
+    uint64_t number = 0;
+    if (!(cli->is_script || call->has_capitals) ||
+        !number_parse_digits(call->arguments[1], &number)) {
+        return EXIT_DONE;
+    }
+    if (number == 0) {
+        return output_usage(&cli->output,
+                            "Error: expire with 0 is ambiguous: write 'persist KEY' to remove the "
+                            "expiry or 'del KEY' to delete the key, or pass --redis-syntax");
+    }
+    return output_usage(&cli->output,
+                        "Error: expire needs a unit here: write %llus for seconds, as in Redis, or "
+                        "%llums. For commands that were written for redis-cli, pass --redis-syntax",
+                        (unsigned long long)number, (unsigned long long)number);
+}
+
+static enum exit_status check_ttl(struct cli *cli, const struct cli_call *call)
+{
+    return call->has_capitals
+               ? output_usage(&cli->output, "Error: TTL is ambiguous: write ttl or PTTL for "
+                                            "milliseconds, or pass --redis-syntax for seconds")
+               : EXIT_DONE;
+}
+
+/* 0 is the first cursor of Redis's SCAN. */
+static enum exit_status check_scan(struct cli *cli, const struct cli_call *call)
+{
+    return call->has_capitals && call->count > 0 && slice_is_word(call->arguments[0], "0")
+               ? output_usage(&cli->output,
+                              "Error: scan takes a prefix, not a cursor: write 'keys PATTERN', or "
+                              "pass --redis-syntax. For the prefix 0, write scan in lower case")
+               : EXIT_DONE;
+}
+
+/* `put` joins its words, so options of SET would become a part of the value. */
+static enum exit_status check_put(struct cli *cli, const struct cli_call *call)
+{
+    static const struct {
+        const char *word;
+        size_t from_end;
+    } options[] = {{"ex", 2}, {"px", 2}, {"exat", 2},   {"pxat", 2},
+                   {"nx", 1}, {"xx", 1}, {"keepttl", 1}};
+    for (size_t i = 0; i < sizeof options / sizeof options[0]; i++) {
+        uint64_t time = 0;
+        if (call->count >= 2 + options[i].from_end &&
+            slice_is_word(call->arguments[call->count - options[i].from_end], options[i].word) &&
+            (options[i].from_end == 1 ||
+             number_parse_digits(call->arguments[call->count - 1], &time))) {
+            return output_usage(&cli->output,
+                                "Error: put would store all words as the value: quote the value, "
+                                "use --ttl 60s and --if-absent, or write 'set KEY VALUE EX 60 NX'");
+        }
+    }
+    return EXIT_DONE;
+}
+
+/* Returns EXIT_DONE, or prints an error and returns EXIT_USAGE. */
+static enum exit_status ambiguity_check(struct cli *cli, const struct cli_call *call)
+{
+    static const struct {
+        const char *name;
+        enum exit_status (*check)(struct cli *cli, const struct cli_call *call);
+    } checks[] = {
+        {"expire", check_expire}, {"ttl", check_ttl}, {"scan", check_scan}, {"put", check_put}};
+    for (size_t i = 0; call->command->group == NULL && i < sizeof checks / sizeof checks[0]; i++) {
+        if (strcmp(call->command->name, checks[i].name) == 0) {
+            return checks[i].check(cli, call);
+        }
+    }
+    return EXIT_DONE;
+}
+
+/* ---- dispatch ---- */
 
 /* Returns an option that belongs to another command, or NULL. On the command line, the
  * options of all commands are parsed together. */

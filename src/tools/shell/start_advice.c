@@ -1,7 +1,7 @@
 #include "tools/shell/start_advice.h"
 
 #include "base/memory.h"
-#include "tools/common/shell_quote.h"
+#include "tools/common/terminal.h"
 
 #include <inttypes.h>
 #include <libgen.h>

@@ -4,9 +4,8 @@
  *     file ──► rdb_read_file ──► on_key ──► import_key ──► the cluster
  *                                  └──────► import_leave_out: expired, too large, of a module ...
  */
-#include "tools/common/progress.h"
-#include "tools/transfer/import_functions.h"
-#include "tools/transfer/import_indexes.h"
+#include "tools/common/terminal.h"
+#include "tools/transfer/import_definitions.h"
 #include "tools/transfer/import_keys.h"
 #include "tools/transfer/import_lz4.h"
 #include "tools/transfer/report_losses.h"

@@ -3,8 +3,7 @@
 #ifndef TOOLS_UNDO_PLAN_H
 #define TOOLS_UNDO_PLAN_H
 
-#include "tools/undo/moved_keys.h"
-#include "tools/undo/settled_keys.h"
+#include "tools/undo/mistake.h"
 #include "tools/undo/tracker.h"
 
 enum outcome {

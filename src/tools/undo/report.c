@@ -7,7 +7,7 @@
 #include "store/commands/store.h"
 #include "store/values/element_value.h"
 #include "store/values/value_kind.h"
-#include "tools/common/shell_quote.h"
+#include "tools/common/terminal.h"
 #include "tools/common/time_text.h"
 #include "tools/transfer/export_file.h"
 #include "types/dump/dump.h"

@@ -4,8 +4,8 @@
 
 #include "config/options.h"
 #include "tools/history/moment.h"
+#include "tools/undo/mistake.h"
 #include "tools/undo/selection.h"
-#include "tools/undo/settled_keys.h"
 
 struct undo_request {
     const struct options *options;
@@ -22,7 +22,7 @@ struct undo_request {
     bool is_foreign;  /* The history is not this cluster's, so its revisions mean nothing. */
     bool is_part;     /* The same command also undoes the mistake in other shards. */
     bool only_checks; /* With `is_part`: quietly look for what would stop the writes. */
-    const uint64_t *first_indexes; /* with `is_part`: moved_keys.h */
+    const uint64_t *first_indexes; /* with `is_part`: as in struct moved_keys */
 };
 
 /* Whether all selected keys are reset to their values at the restore point, regardless of what

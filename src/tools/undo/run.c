@@ -3,12 +3,14 @@
 
 #include "base/amounts.h"
 #include "base/fixed_text.h"
+#include "client/log.h"
 #include "config/program/clock.h"
 #include "config/program/interrupt.h"
+#include "store/kv/kv.h"
 #include "tools/common/exit_status.h"
 #include "tools/common/shard_facts.h"
 #include "tools/common/time_text.h"
-#include "tools/history/cluster_log.h"
+#include "tools/history/history.h"
 #include "tools/history/history_place.h"
 #include "tools/undo/kept_history.h"
 #include "tools/undo/repair.h"
@@ -33,6 +35,51 @@ struct undo {
     struct map nothing; /* has no keys */
     char error[HISTORY_ERROR_SIZE];
 };
+
+/* ---- the cluster's log ---- */
+
+/* The cluster's own log, as a substitute for entries that an archive has lost. */
+
+struct fetching {
+    struct log_fetch fetch;
+    struct history_visitor *visitor;
+};
+
+/* A fetch does not say which entries are void, so it ends if any are. */
+static bool on_entries(struct log_fetch *fetch, struct slice entries, const struct log_cursor *last)
+{
+    struct history_visitor *visitor = CONTAINER_OF(fetch, struct fetching, fetch)->visitor;
+    (void)last;
+    bool continues = fetch->voided_index == 0;
+    while (continues && entries.size > 0) {
+        struct entry entry;
+        size_t size;
+        CHECK(entry_decode(entries, &entry, &size) == 0);
+        continues = visitor->on_entry(visitor, &entry, false);
+        entries = slice_of(entries.data + size, entries.size - size);
+    }
+    return continues;
+}
+
+static void read_entries(void *client, uint64_t cluster_id, const struct history_state *after,
+                         struct history_visitor *visitor)
+{
+    struct fetching fetching = {
+        .fetch = {.after = {cluster_id, kv_applied_index(after->kv), after->term, 0},
+                  .on_entries = on_entries},
+        .visitor = visitor,
+    };
+    (void)client_log_fetch(client, &fetching.fetch);
+}
+
+/* Lets moment_load reach a moment after a gap, if the servers still have the entries. Borrows the
+ * client. The caller must later compare its state with the cluster's digest. */
+static void cluster_log_attach(struct history *history, struct kvapp_client *client)
+{
+    history->substitute = (struct history_substitute){.read = read_entries, .context = client};
+}
+
+/* ---- the history ---- */
 
 /* The time that the tracker takes does not count against an entry's watchdog. */
 static void on_progress(struct tracker *tracker)

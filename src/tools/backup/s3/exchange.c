@@ -8,7 +8,8 @@
 
 #include "base/version.h"
 #include "tools/backup/s3/failure.h"
-#include "tools/connection/http_channel.h"
+#include "tools/connection/channel.h"
+#include "wire/http/http_response.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -146,6 +147,56 @@ static bool on_body(struct channel *channel, struct slice chunk)
     struct attempt *attempt = CONTAINER_OF(channel, struct attempt, channel);
     attempt->is_explained = !keep_piece(attempt, chunk);
     return !attempt->is_explained;
+}
+
+/* ---- HTTP ---- */
+
+/* HTTP/1.1 on a channel. The response is read while the request is sent, because a server that
+ * refuses a request does not wait for the rest of it. */
+
+/* Streams the bodies. A callback that returns false ends the exchange. */
+struct http_bodies {
+    /* May append the next chunk of the request to `out`. */
+    bool (*on_drained)(struct channel *channel);
+    /* Gets the next chunk of the response. */
+    bool (*on_body)(struct channel *channel, struct slice chunk);
+};
+
+static bool take_response(struct channel *channel, const struct http_bodies *bodies,
+                          struct http_response *response)
+{
+    struct reader reader = reader_of(buf_slice(&channel->in));
+    while (response->state < RESPONSE_COMPLETE && reader.left > 0) {
+        const struct slice chunk = http_response_next(response, &reader);
+        if (chunk.size > 0 && bodies != NULL && !bodies->on_body(channel, chunk)) {
+            return false;
+        }
+    }
+    buf_clear(&channel->in);
+    if (channel->failure == CHANNEL_CLOSED) {
+        http_response_close(response);
+    }
+    return true;
+}
+
+/* Sends `out`, and waits until the response is complete or malformed. Returns false if the channel
+ * or a callback fails first. `bodies` is NULL for CONNECT. */
+static bool channel_exchange_http(struct channel *channel, const struct http_bodies *bodies,
+                                  struct http_response *response)
+{
+    uint64_t since_us = io_clock_us(channel->io);
+    while (response->state < RESPONSE_COMPLETE) {
+        if (bodies != NULL && channel_is_drained(channel)) {
+            if (!bodies->on_drained(channel)) {
+                return false;
+            }
+            since_us = channel->out.size > 0 ? io_clock_us(channel->io) : since_us;
+        }
+        if (!channel_wait(channel, since_us) || !take_response(channel, bodies, response)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 /* ---- the connection ---- */

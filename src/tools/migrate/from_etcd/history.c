@@ -3,7 +3,7 @@
 #include "base/number.h"
 #include "base/protobuf.h"
 #include "etcd/state/import.h"
-#include "tools/migrate/from_etcd/copy_scan.h"
+#include "tools/migrate/from_etcd/compare.h"
 
 #include <inttypes.h>
 

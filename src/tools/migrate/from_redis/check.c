@@ -5,16 +5,14 @@
 #include "base/number.h"
 #include "store/values/modules.h"
 #include "store/values/value_kind.h"
-#include "tools/migrate/from_redis/cycle.h"
+#include "tools/migrate/from_redis/dumps.h"
 #include "tools/migrate/from_redis/indexes.h"
 #include "tools/migrate/from_redis/loss_review.h"
 #include "tools/migrate/from_redis/memory_estimate.h"
 #include "tools/migrate/from_redis/mirror.h"
 #include "tools/migrate/from_redis/one_way.h"
-#include "tools/migrate/from_redis/rounding.h"
 #include "tools/migrate/from_redis/scan.h"
 #include "tools/migrate/from_redis/site.h"
-#include "tools/transfer/missing_types.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

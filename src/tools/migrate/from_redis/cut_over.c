@@ -1,5 +1,5 @@
 /*
- * --cut-over. A stand-in replica (stand_in.h) announces the address of a kvapp server as its own.
+ * --cut-over. A stand-in replica announces the address of a kvapp server as its own.
  * Redis's FAILOVER then pauses writes, waits for the stand-in's ACK, and makes Redis a replica of
  * that server, which removes the link.
  *
@@ -9,16 +9,15 @@
 #include "tools/migrate/from_redis/source.h"
 
 #include "config/program/interrupt.h"
+#include "tools/migrate/from_redis/feed.h"
 #include "tools/migrate/from_redis/fence.h"
 #include "tools/migrate/from_redis/loss_review.h"
 #include "tools/migrate/from_redis/mirror.h"
-#include "tools/migrate/from_redis/missed_keys.h"
 #include "tools/migrate/from_redis/one_way.h"
 #include "tools/migrate/from_redis/pairs.h"
 #include "tools/migrate/from_redis/position.h"
 #include "tools/migrate/from_redis/site.h"
 #include "tools/migrate/from_redis/source_modules.h"
-#include "tools/migrate/from_redis/stand_in.h"
 
 enum { POLL_MS = 5, COPY_POLL_MS = 50 };
 
@@ -255,6 +254,46 @@ static bool cut_over_with_full_sync(struct source *source, const char *server)
         migrate_say("The source's full sync is done, so --roll-back is possible.");
     }
     return true;
+}
+
+/* ---- the stand-in ---- */
+
+/*
+ * FAILOVER TO needs a replica with the address of a kvapp server. The follower must not be that
+ * replica, because Sentinel would find the server and could promote it. So --cut-over connects a
+ * second replica, the stand-in, which lasts only as long as the command. It discards the stream,
+ * and acknowledges the offset that the follower has committed.
+ */
+
+/* Connects to the source's only primary as the replica `server`. After a success, the caller must
+ * call feed_done. After a failure, feed->channel.error has the reason. */
+static bool stand_in_connect(struct feed *feed, struct source *source, const char *server)
+{
+    const struct shard *shard = &source->shards[0];
+    *feed = (struct feed){
+        .channel = source_channel(source->migration, shard->channel.timeout_ms),
+        .psync = options_string(source->migration->options, OPTION_PSYNC_COMMAND),
+        .stands_in_for = server,
+        .declines_copy = true,
+    };
+    feed_init(feed);
+    if (feed_connect(feed, shard->address) == FEED_CONTINUES) {
+        return true;
+    }
+    feed_done(feed);
+    return false;
+}
+
+/* Asks the cluster for its position, and acknowledges it. */
+static void stand_in_acknowledge(struct feed *feed, struct source *source)
+{
+    struct source_link link = source->shards[0].link;
+    if (target_find(&source->migration->target, &link) && link.error[0] == '\0') {
+        const struct position committed = position_parse(link.position);
+        if (link.epoch != 0 && strcmp(committed.id, feed->received.id) == 0) {
+            feed_acknowledge(feed, committed.offset);
+        }
+    }
 }
 
 /* ---- with FAILOVER ---- */

@@ -3,7 +3,6 @@
 #include "base/amounts.h"
 #include "config/program/interrupt.h"
 #include "tools/migrate/from_redis/history.h"
-#include "tools/migrate/from_redis/sharded_source.h"
 
 #include <string.h>
 

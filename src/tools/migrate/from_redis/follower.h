@@ -11,16 +11,46 @@
 #define TOOLS_MIGRATE_FROM_REDIS_FOLLOWER_H
 
 #include "tools/migrate/follow.h"
-#include "tools/migrate/from_redis/current_primary.h"
 #include "tools/migrate/from_redis/dirty_keys.h"
 #include "tools/migrate/from_redis/feed.h"
 #include "tools/migrate/from_redis/source.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
 
 /* The part of the stream that was read from the feed, but not applied yet. */
 struct stream_input {
     struct buf bytes;
     size_t scanned; /* the size of the complete commands of an incomplete MULTI */
 };
+
+/* The address of a Redis Cluster's primary, which one thread updates after a failover for the
+ * thread of its follower. */
+struct current_primary {
+    pthread_mutex_t lock;
+    char address[ADDRESS_SIZE_MAX];
+    atomic_bool has_changed; /* since the last current_primary_take */
+};
+
+static inline void current_primary_set(struct current_primary *primary,
+                                       const char address[ADDRESS_SIZE_MAX])
+{
+    (void)pthread_mutex_lock(&primary->lock);
+    if (strcmp(primary->address, address) != 0) {
+        memcpy(primary->address, address, ADDRESS_SIZE_MAX);
+        atomic_store(&primary->has_changed, true);
+    }
+    (void)pthread_mutex_unlock(&primary->lock);
+}
+
+static inline void current_primary_take(struct current_primary *primary,
+                                        char ret_address[ADDRESS_SIZE_MAX])
+{
+    (void)pthread_mutex_lock(&primary->lock);
+    memcpy(ret_address, primary->address, ADDRESS_SIZE_MAX);
+    atomic_store(&primary->has_changed, false);
+    (void)pthread_mutex_unlock(&primary->lock);
+}
 
 struct follower {
     struct link_follower base; /* Its name is the address of the server in use. */

@@ -6,9 +6,9 @@
 #include "tools/migrate/from_redis/follower.h"
 
 #include "base/escape.h"
+#include "tools/migrate/from_redis/dumps.h"
 #include "tools/migrate/from_redis/index_copy.h"
 #include "tools/migrate/from_redis/indexes.h"
-#include "tools/migrate/from_redis/rounding.h"
 #include "types/dump/index_record.h"
 #include "types/dump/load.h"
 #include "types/rdb/file.h"

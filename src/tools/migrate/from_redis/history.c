@@ -2,7 +2,7 @@
 
 #include "base/amounts.h"
 #include "base/memory.h"
-#include "tools/migrate/from_redis/key_state.h"
+#include "tools/migrate/from_redis/dumps.h"
 #include "tools/migrate/from_redis/position.h"
 #include "tools/migrate/from_redis/scan.h"
 

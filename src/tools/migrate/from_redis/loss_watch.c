@@ -1,4 +1,9 @@
-#include "tools/migrate/from_redis/loss_watch.h"
+/*
+ * A thread that keeps the list of losses up to date while the cluster follows, because `health` and
+ * a takeover rely on that list. It also copies the users of a Redis, which does not replicate them.
+ * site.c does that for a standby site.
+ */
+#include "tools/migrate/from_redis/source.h"
 
 #include "base/amounts.h"
 #include "base/hash.h"

@@ -1,14 +1,16 @@
 /*
+ * With --scan, the follower learns of most keys from their events, but many modules send none. So
+ * the cut-over looks for keys that only one side has. Both functions name those keys and fail.
+ *
  * Keys with a TTL are not compared: they may expire at any moment, and EXPIRE has an event. A
  * fenced source still deletes other keys, by eviction or when the last field of a hash expires. So
  * a difference counts only if it remains after the cluster has caught up once more.
  */
-#include "tools/migrate/from_redis/missed_keys.h"
+#include "tools/migrate/from_redis/source.h"
 
 #include "base/amounts.h"
 #include "store/values/value_kind.h"
 #include "tools/migrate/from_redis/scan.h"
-#include "tools/transfer/missing_types.h"
 
 #include <inttypes.h>
 

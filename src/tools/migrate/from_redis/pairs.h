@@ -7,6 +7,7 @@
 #ifndef TOOLS_MIGRATE_FROM_REDIS_PAIRS_H
 #define TOOLS_MIGRATE_FROM_REDIS_PAIRS_H
 
+#include "tools/migrate/applier.h"
 #include "tools/migrate/from_redis/slot_map.h"
 #include "tools/migrate/from_redis/source.h"
 
@@ -21,5 +22,18 @@ bool pairs_check_slots(struct source *source);
 
 /* Checks that no slot of the map has moved since pairs_open. */
 bool pairs_check_unmoved(const struct source *source, const struct slot_map *map);
+
+/* ---- following ---- */
+
+/*
+ * Follows the primaries of a Redis Cluster into the shards of a sharded cluster (pairs.h). No two
+ * links share a keyspace, so a full sync, a failover or an outage affects only its own pair. Each
+ * follower has a thread. The calling thread watches the source's slots: it tells a follower of a
+ * new primary, and stops all if a slot moves.
+ */
+
+/* The links must exist, except those that are cut over. Returns LINK_REMOVED only if all are
+ * gone. */
+enum link_end pair_followers_run(struct source *source);
 
 #endif

@@ -10,8 +10,8 @@
 #include "tools/migrate/from_redis/follower.h"
 
 #include "base/amounts.h"
+#include "tools/migrate/from_redis/dumps.h"
 #include "tools/migrate/from_redis/mirror.h"
-#include "tools/migrate/from_redis/rounding.h"
 
 enum {
     GROUP_KEYS = 256,

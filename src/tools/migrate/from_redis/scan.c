@@ -1,6 +1,7 @@
 #include "tools/migrate/from_redis/scan.h"
 
 #include "base/escape.h"
+#include "base/fixed_text.h"
 #include "tools/migrate/migrate.h"
 
 #include <inttypes.h>
@@ -12,15 +13,6 @@ void scan_report(const struct scan *scan, struct slice key, const char *finding)
     escape_text(slice_of(key.data, key.size < SHOWN_SIZE_MAX ? key.size : SHOWN_SIZE_MAX), &name);
     migrate_say("\"%.*s\" in database %s: %s", SHOWN(name), scan->database, finding);
     buf_done(&name);
-}
-
-void scan_report_types(const struct missing_types *types)
-{
-    for (size_t i = 0; i < types->count; i++) {
-        const struct missing_type *type = &types->at[i];
-        migrate_say("kvapp does not support the type %s: %" PRIu64 " key%s", type->text,
-                    type->key_count, type->key_count == 1 ? "" : "s");
-    }
 }
 
 static bool demand(struct scan *scan, const char *const *words, struct response *ret_reply)
@@ -100,4 +92,34 @@ bool scan_all(struct scan *scan)
     buf_done(&keyspace);
     buf_done(&page);
     return continues;
+}
+
+/* ---- unsupported types ---- */
+
+const char *missing_types_add(struct missing_types *types, struct slice name)
+{
+    char text[MODULE_TEXT_SIZE];
+    size_t index = 0;
+    (void)rdb_describe_module_type(name, text);
+    while (index < types->count && index + 1 < MISSING_TYPES_MAX &&
+           strcmp(types->at[index].text, text) != 0) {
+        index++;
+    }
+    struct missing_type *type = &types->at[index];
+    if (index == types->count) {
+        types->count++;
+        text_copy(type->text, sizeof type->text,
+                  slice_of_string(types->count < MISSING_TYPES_MAX ? text : "(other)"));
+    }
+    type->key_count++;
+    return type->text;
+}
+
+void scan_report_types(const struct missing_types *types)
+{
+    for (size_t i = 0; i < types->count; i++) {
+        const struct missing_type *type = &types->at[i];
+        migrate_say("kvapp does not support the type %s: %" PRIu64 " key%s", type->text,
+                    type->key_count, type->key_count == 1 ? "" : "s");
+    }
 }

@@ -2,6 +2,7 @@
 #ifndef TOOLS_MIGRATE_FROM_REDIS_SOURCE_H
 #define TOOLS_MIGRATE_FROM_REDIS_SOURCE_H
 
+#include "tools/migrate/applier.h"
 #include "tools/migrate/hand_over.h"
 #include "tools/migrate/loss_list.h"
 
@@ -170,5 +171,48 @@ bool source_compare_functions(struct source *source, struct losses *losses);
 
 /* verify.c: compares the keys again that have a stored loss. */
 bool source_recheck_keys(struct source *source);
+
+/* ---- a source with shards ---- */
+
+/*
+ * Refuses a kvapp source with shards, because each of its servers has only the keys of one shard.
+ * A first split counts from its beginning. The link gets LINK_PHASE_SPLIT for `health`.
+ */
+
+/* Whether a kvapp server with this reply to INFO belongs to a shard. */
+bool sharded_source_shows_in(struct slice info);
+
+/* Prints the refusal, and returns false. */
+bool sharded_source_refuse(struct source *source);
+
+/* While following: asks the source, and ends the applier if it has shards. Also returns false if
+ * the channel fails. */
+bool sharded_source_check(struct applier *applier, struct channel *channel);
+
+/* ---- cycles ---- */
+
+/* A cluster must not follow itself: it would replay its own FLUSHALL, and lose all keys. */
+
+/* Fails with a message if the source is the cluster itself, or replicates directly from it. */
+bool source_check_no_cycle(struct source *source);
+
+/* ---- loss_watch.c ---- */
+
+struct loss_watch;
+
+/* Returns NULL after printing why. */
+struct loss_watch *loss_watch_start(const struct source *source);
+
+/* Accepts NULL. */
+void loss_watch_stop(struct loss_watch *watch);
+
+/* ---- missed_keys.c ---- */
+
+/* While the source accepts writes: scans it for the types that kvapp lacks. */
+bool missed_keys_check_types(struct source *source);
+
+/* After the source is fenced and drained. Its clients are waiting, so this compares the numbers of
+ * keys, and scans both sides only if those differ. */
+bool missed_keys_check_rest(struct source *source);
 
 #endif

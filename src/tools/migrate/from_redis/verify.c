@@ -6,9 +6,8 @@
 #include "tools/migrate/from_redis/source.h"
 
 #include "base/memory.h"
-#include "tools/migrate/from_redis/key_state.h"
+#include "tools/migrate/from_redis/dumps.h"
 #include "tools/migrate/from_redis/loss_review.h"
-#include "tools/migrate/from_redis/rounding.h"
 #include "tools/migrate/from_redis/scan.h"
 #include "tools/migrate/from_redis/site.h"
 #include "tools/transfer/fingerprint.h"

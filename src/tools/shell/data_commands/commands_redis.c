@@ -1,5 +1,4 @@
-#include "tools/shell/data_commands/commands_redis.h"
-
+/* The Redis commands that have no rows in the store's table, and are sent in the Redis protocol. */
 #include "tools/shell/data_commands/commands_types.h"
 #include "tools/shell/data_commands/multi.h"
 

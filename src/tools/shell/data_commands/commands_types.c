@@ -1,9 +1,7 @@
 #include "tools/shell/data_commands/commands_types.h"
 
 #include "base/escape.h"
-#include "tools/shell/data_commands/commands_redis.h"
 #include "tools/shell/data_commands/notes.h"
-#include "tools/shell/keyspace/elsewhere.h"
 #include "tools/shell/keyspace/keyspace.h"
 #include "tools/shell/output_result.h"
 #include "tools/shell/shard_admin/scope.h"

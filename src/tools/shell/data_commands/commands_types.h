@@ -1,6 +1,6 @@
 /*
  * The Redis commands in the store's table (store/commands/call.h). A new row there automatically
- * becomes a command of `kvapp client`, with help and completion. commands_redis.h has the other
+ * becomes a command of `kvapp client`, with help and completion. commands_redis.c has the other
  * Redis commands.
  */
 #ifndef TOOLS_SHELL_DATA_COMMANDS_COMMANDS_TYPES_H
@@ -25,5 +25,10 @@ enum exit_status commands_types_run(struct cli *cli, const struct cli_call *call
 
 /* The same for a subcommand in the store's table, such as ACL SETUSER. */
 enum exit_status commands_types_run_subcommand(struct cli *cli, const struct cli_call *call);
+
+/* ---- commands_redis.c ---- */
+
+extern const struct cli_command commands_redis[];
+extern const size_t commands_redis_count;
 
 #endif

@@ -4,9 +4,11 @@
 #include "tools/shell/keyspace/keyspace.h"
 
 #include "base/number.h"
+#include "tools/common/advice.h"
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 enum { UNWATCHED_NOTES_MAX = 100 }; /* A file of commands can repeat a mistake a million times. */
@@ -145,4 +147,38 @@ const char *notes_redis_cli(struct kvapp_client *client, char text[REDIS_CLI_TEX
                    shard_known_directory(client) != NULL ? " -c" : "",
                    (int)(colon - address) - 2 * bracket, address + bracket, colon + 1);
     return text;
+}
+
+/* ---- after a failure ---- */
+
+/* Notes after a failed request, about options and variables that the user may have overlooked. */
+
+/* A variable that was exported for another cluster is easily forgotten. */
+static void explain_overrides(const struct cli *cli)
+{
+    static const char *const variables[] = {"KVAPP_CLUSTER",       "KVAPP_USER", "KVAPP_PASSWORD",
+                                            "KVAPP_PASSWORD_FILE", "KVAPP_TLS",  "KVAPP_TLS_CA",
+                                            "KVAPP_TLS_CERT"};
+    for (size_t i = 0; i < sizeof variables / sizeof variables[0]; i++) {
+        if (cli_config_path(cli) != NULL && getenv(variables[i]) != NULL) {
+            (void)fprintf(cli->output.complaints, "Note: %s in the environment overrides %s\n",
+                          variables[i], cli_config_path(cli));
+        }
+    }
+}
+
+void cli_explain_failure(const struct cli *cli)
+{
+    const struct cli_connection *connection = cli->connection;
+    if (connection == NULL || cli->output.json) {
+        return;
+    }
+    const bool is_login =
+        advice_unreachable_status(kvapp_client_error(cli->client)) == KV_ERR_LOGIN;
+    const char *note =
+        is_login ? password_suspicion(connection->password) : connection->given->found;
+    if (note != NULL) {
+        (void)fprintf(cli->output.complaints, "Note: %s\n", note);
+    }
+    explain_overrides(cli);
 }

@@ -45,4 +45,16 @@ int keyspace_list(struct cli *cli, const struct kvapp_range *range, struct kvapp
 int keyspace_delete_range(struct cli *cli, const struct kvapp_range *range,
                           struct kvapp_reply *ret_reply);
 
+/* ---- keys in another keyspace ---- */
+
+/* Notes for a user who has looked for keys in the wrong keyspace. */
+
+/* Names the other keyspaces that have this key. If `key` is NULL and the selected keyspace is
+ * empty, names those that have any keys. Prints nothing if the user lacks permission to see
+ * them. */
+void elsewhere_note(struct cli *cli, const struct slice *key);
+
+/* The same after an empty result, which does not prove that the key is missing. */
+void elsewhere_note_if_missing(struct cli *cli, struct slice key);
+
 #endif

@@ -1,7 +1,7 @@
-#include "tools/shell/range/commands_range.h"
+/* The commands for ranges of keys: list, scan and delete-range. */
+#include "tools/shell/handlers.h"
 
 #include "tools/shell/data_commands/notes.h"
-#include "tools/shell/keyspace/elsewhere.h"
 #include "tools/shell/keyspace/keyspace.h"
 #include "tools/shell/range/key_pages.h"
 

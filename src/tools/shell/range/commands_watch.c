@@ -1,4 +1,6 @@
 /*
+ * The command `watch`: follows the change stream (store/values/changes.h).
+ *
  * Asks for the stream's entries page by page, and pauses when there are none. Each page begins with
  * the last entry of the previous page. If that entry is missing, the stream has been trimmed past
  * it.
@@ -6,7 +8,7 @@
  * In a burst, such as when many keys expire together, the server makes changes faster than they can
  * be printed. So each step fetches more changes than it prints, and the rest wait in a backlog.
  */
-#include "tools/shell/range/commands_watch.h"
+#include "tools/shell/handlers.h"
 
 #include "config/program/clock.h"
 #include "config/program/interrupt.h"

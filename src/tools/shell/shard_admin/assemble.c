@@ -1,4 +1,5 @@
-#include "tools/shell/shard_admin/assemble.h"
+/* `kvapp client shard assemble`: store/encoding/shard_assembly.h explains why it is needed. */
+#include "tools/shell/shard_admin/commands_shard.h"
 
 #include "base/amounts.h"
 #include "base/memory.h"

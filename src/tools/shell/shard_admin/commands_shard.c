@@ -1,11 +1,113 @@
 #include "tools/shell/shard_admin/commands_shard.h"
 
-#include "tools/shell/shard_admin/assemble.h"
-#include "tools/shell/shard_admin/like.h"
-#include "tools/shell/shard_admin/shard_check.h"
-#include "tools/shell/shard_admin/shard_list.h"
-#include "tools/shell/shard_admin/shard_move.h"
-#include "tools/shell/split_job/split.h"
+#include "base/fixed_text.h"
+#include "tools/migrate/from_redis/slot_map.h"
+#include "tools/migrate/url.h"
+
+/* ---- assemble --like ---- */
+
+/* `kvapp client shard assemble --like URL`: prepares a migration from a Redis Cluster. */
+
+struct like {
+    struct source_url url;
+    struct io_tls *tls;
+    struct channel node;
+    struct slot_map *map;
+    char error[1024];
+};
+
+#define REFUSE(like, ...) EXPLAINED(false, (like)->error, sizeof(like)->error, __VA_ARGS__)
+
+static bool open_any_node(struct like *like)
+{
+    const struct address_list *servers = &like->url.servers;
+    for (size_t i = 0; i < servers->count && !like->node.is_refused; i++) {
+        if (channel_open(&like->node, servers->at[i].address)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Leaves the reason in like->node. */
+static bool read_slots(struct like *like)
+{
+    struct channel *node = &like->node;
+    struct response info;
+    if (!open_any_node(like) || !channel_demand(node, WORDS("INFO"), &info)) {
+        return false;
+    }
+    if (response_info_number(info.text, "cluster_enabled") != 1 ||
+        info_field(info.text, "kvapp_version").size > 0) {
+        return channel_fail(node, "it is not a node of a Redis Cluster; omit --like to divide the "
+                                  "slots evenly");
+    }
+    like->map = slot_map_read(node);
+    bool is_stable = like->map != NULL && slot_map_check_covered(like->map, node);
+    for (size_t i = 0; is_stable && i < like->map->count; i++) {
+        is_stable =
+            channel_open(node, like->map->primaries[i].address) && slot_map_check_at_rest(node);
+    }
+    return is_stable;
+}
+
+static bool ask_source(struct like *like, const struct cli *cli, const struct options *options)
+{
+    struct io *io = NULL;
+    if (!source_url_read(options, options_string(options, OPTION_LIKE), &like->url, like->error,
+                         sizeof like->error)) {
+        return false;
+    }
+    if (like->url.is_etcd) {
+        return REFUSE(like, "--like needs the URL of a Redis Cluster, such as redis://old:6379");
+    }
+    if (io_new(IO_BACKEND_PORTABLE, like->error, sizeof like->error, &io) != 0) {
+        return false;
+    }
+    bool is_read =
+        source_url_open_tls(options, &like->url, io, like->error, sizeof like->error, &like->tls);
+    like->node = source_url_channel(&like->url, io, like->tls, cli->timeout_ms);
+    is_read = is_read && (read_slots(like) || REFUSE(like, "the source: %s", like->node.error));
+    channel_close(&like->node);
+    io_tls_free(like->tls);
+    io_free(io);
+    return is_read;
+}
+
+/* shards_assemble explains a --cluster that does not list the shards. */
+static bool check_count(struct like *like, struct cli *cli)
+{
+    const size_t needed = like->map->count;
+    uint32_t count = 0;
+    if (needed > SHARDS_MAX) {
+        return REFUSE(like,
+                      "the Redis Cluster has %zu primaries, but there can be at most %d shards: "
+                      "move its slots to fewer primaries first",
+                      needed, SHARDS_MAX);
+    }
+    return kvapp_shard_count(cli->client, &count) != 0 || count == 0 || count == needed ||
+           REFUSE(like,
+                  "the Redis Cluster has %zu primaries, but the cluster has %u shards: each "
+                  "primary needs one shard, so use `kvapp init --shards %zu`",
+                  needed, count, needed);
+}
+
+/* As shards_assemble, but shard N gets the slots of the source's Nth primary, in the order of their
+ * first slots. `options` has --like, --force, and the source's login and TLS files. */
+static enum exit_status shards_assemble_like(struct cli *cli, const struct options *options)
+{
+    struct like like = {0};
+    uint8_t owners[SLOTS];
+    const bool is_read = ask_source(&like, cli, options) && check_count(&like, cli);
+    for (unsigned slot = 0; is_read && slot < SLOTS; slot++) {
+        owners[slot] = (uint8_t)like.map->owners[slot];
+    }
+    slot_map_free(like.map);
+    return is_read ? shards_assemble(cli, owners, options_number(options, OPTION_FORCE) != 0)
+                   : output_refusal(&cli->output, "refused", "%s", like.error);
+}
+
+/* ---- the subcommands ---- */
 
 static enum exit_status run_assemble(struct cli *cli, const struct cli_call *call)
 {

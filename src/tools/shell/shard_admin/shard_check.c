@@ -1,5 +1,9 @@
-/* Merges the replies to KV.SLOTCHECK, which docs/reference/check-slots.md describes. */
-#include "tools/shell/shard_admin/shard_check.h"
+/*
+ * The command `shard check`: what would fail with shards, as all servers have counted it.
+ *
+ * Merges the replies to KV.SLOTCHECK, which docs/reference/check-slots.md describes.
+ */
+#include "tools/shell/shard_admin/commands_shard.h"
 
 #include "base/amounts.h"
 #include "base/fixed_text.h"

@@ -1,4 +1,5 @@
-#include "tools/shell/shard_admin/shard_list.h"
+/* The command `shard list`: a line for each shard, with its slots, members, size and load. */
+#include "tools/shell/shard_admin/commands_shard.h"
 
 #include "base/memory.h"
 #include "client/shards.h"

@@ -1,4 +1,6 @@
 /*
+ * The command `shard move SHARD FROM TO`, which moves a shard's member to another machine.
+ *
  * A move is a `member replace` that finds its members by their hosts, and also edits the old
  * machine's file:
  *
@@ -7,7 +9,7 @@
  * The membership tells how far an earlier run has come. A permanent learner on TO is the successor.
  * If FROM has no member but TO has one, only the files may be left to do.
  */
-#include "tools/shell/shard_admin/shard_move.h"
+#include "tools/shell/shard_admin/commands_shard.h"
 
 #include "base/amounts.h"
 #include "base/fixed_text.h"
@@ -19,7 +21,6 @@
 #include "tools/setup/machine_files.h"
 #include "tools/shell/commands_member.h"
 #include "tools/shell/new_member.h"
-#include "tools/shell/shard_admin/each_shard.h"
 #include "tools/shell/shard_admin/machine_room.h"
 #include "tools/shell/shard_admin/scope.h"
 #include "tools/shell/status/overview.h"

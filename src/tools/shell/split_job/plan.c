@@ -7,7 +7,7 @@
 #include "base/number.h"
 #include "client/client.h"
 #include "tools/setup/host_list.h"
-#include "tools/shell/shard_admin/assemble.h"
+#include "tools/shell/shard_admin/commands_shard.h"
 #include "tools/shell/shard_admin/machine_room.h"
 
 #include <stdlib.h>

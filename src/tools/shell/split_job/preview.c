@@ -5,10 +5,10 @@
 #include "base/number.h"
 #include "redis/state/resp/resp_client.h"
 #include "store/encoding/reply_value.h"
-#include "tools/common/question.h"
+#include "tools/common/terminal.h"
 #include "tools/setup/host_list.h"
+#include "tools/shell/shard_admin/commands_shard.h"
 #include "tools/shell/shard_admin/machine_room.h"
-#include "tools/shell/shard_admin/shard_check.h"
 #include "tools/shell/status/info.h"
 #include "tools/shell/table.h"
 

@@ -1,4 +1,12 @@
-#include "tools/shell/split_job/split.h"
+/*
+ * The commands `shard split` and `shard cancel`. The parent's leader drives a split
+ * (shards/split/README.md), so the command only begins it, writes files, and watches:
+ *
+ *     plan ─► preview ─► checks ─► confirmation ─► PREPARE, SPLIT ─► files ─► progress
+ *
+ * If it finds its split under way, it continues with the files.
+ */
+#include "tools/shell/shard_admin/commands_shard.h"
 
 #include "base/memory.h"
 #include "client/client.h"

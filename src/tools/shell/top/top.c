@@ -1,4 +1,5 @@
-#include "tools/shell/top/top.h"
+/* The command `top`: shows the client activity of all servers, and their memory use. */
+#include "tools/shell/handlers.h"
 
 #include "config/program/clock.h"
 #include "config/program/interrupt.h"

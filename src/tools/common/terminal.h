@@ -1,11 +1,32 @@
-/* The progress line that an import or export shows on a terminal. */
-#ifndef TOOLS_COMMON_PROGRESS_H
-#define TOOLS_COMMON_PROGRESS_H
+/* What the tools need of a terminal: confirmations, commands to paste, and a progress line. */
+#ifndef TOOLS_COMMON_TERMINAL_H
+#define TOOLS_COMMON_TERMINAL_H
 
 #include "config/program/clock.h"
 
 #include <stdio.h>
 #include <unistd.h>
+
+/* Whether standard input and standard error are terminals. */
+bool question_is_possible(void);
+
+/* Prints the question and " [y/N] " on standard error. Returns whether the answer is yes. */
+__attribute__((format(printf, 1, 2))) bool question_ask(const char *format, ...);
+
+/* ---- suggested commands ---- */
+
+/* Quotes the words of suggested commands, so that users can paste them into a shell. */
+
+/* Prints a space and the word, in single quotes if a POSIX shell needs them. */
+void shell_quote_print(FILE *out, const char *word);
+
+/* The same for a path that is an argument: one that begins with a dash gets "./" in front. */
+void shell_quote_print_path(FILE *out, const char *path);
+
+/* Prints a space and an option with its value, which may begin with a dash. */
+void shell_quote_print_option(FILE *out, const char *name, const char *value);
+
+/* ---- progress ---- */
 
 struct progress {
     bool is_wanted;
