@@ -276,6 +276,12 @@ void kvapp_client_interrupt_when(struct kvapp_client *client, bool (*interrupted
     client->interrupted_context = context;
 }
 
+void kvapp_client_trace(struct kvapp_client *client, kvapp_step_fn on_step, void *context)
+{
+    client->on_step = on_step;
+    client->step_context = context;
+}
+
 const char *kvapp_client_user(const struct kvapp_client *client)
 {
     const char *asked = client->access->user;

@@ -277,11 +277,6 @@ void login_was_missing(struct endpoint *endpoint);
 /* Writes "requires a login" or "refuses the login as USER", to follow a server's address. */
 void login_describe_denial(const struct access *access, char *text, size_t text_size);
 
-/* ---- trace.c ---- */
-
-/* Handles a Timeline. Returns 0 or KV_ERR_MALFORMED. */
-int trace_received(struct endpoint *endpoint, struct slice payload);
-
 /* ---- config.c ---- */
 
 /* Handles a ConfigResponse. Returns 0 or KV_ERR_MALFORMED. */

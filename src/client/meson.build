@@ -19,7 +19,6 @@ client_sources = files(
     'shards.c',
     'status.c',
     'timeouts.c',
-    'trace.c',
     'upload.c',
     'values.c',
     'words.c',

@@ -17,6 +17,8 @@
  */
 #include "client/client.h"
 
+#include "wire/native_frames/timeline.h"
+
 static void wake(struct kvapp_client *client)
 {
     loop_mark(client->loop, &client->user);
@@ -363,6 +365,32 @@ static int on_redirect(struct endpoint *endpoint, struct slice payload)
         client_apply_decision(client, route, follow_redirect(endpoint, route, &redirect));
     } else {
         client_apply_decision(client, route, route_no_leader(&client->routes[route]));
+    }
+    return 0;
+}
+
+/* Passes on the steps that the server reports for a traced request. */
+static int trace_received(struct endpoint *endpoint, struct slice payload)
+{
+    struct kvapp_client *client = endpoint->client;
+    struct timeline_message message;
+    const int err = timeline_message_decode(payload, &message);
+    if (err != 0) {
+        return err;
+    }
+    const struct pending_request *pending = requests_find(&client->requests, message.request_id);
+    const bool is_of_session = pending == client->opening || client->stopping;
+    if (client->on_step == NULL || pending == NULL || pending->sent_to != endpoint ||
+        is_of_session) {
+        return 0;
+    }
+    struct reader steps = reader_of(message.steps);
+    struct step step;
+    while (step_next(&steps, &step)) {
+        char text[STEP_TEXT_SIZE];
+        step_text(&step, text);
+        const struct kvapp_step shown = {.text = text, .after_us = step.after_us};
+        client->on_step(client->step_context, &shown);
     }
     return 0;
 }

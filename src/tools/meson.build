@@ -239,7 +239,6 @@ tools_sources = files(
     'shell/status/info.c',
     'shell/status/overview.c',
     'shell/status/status.c',
-    'shell/steps.c',
     'shell/table.c',
     'shell/top/top.c',
     'shell/top/top_output.c',

@@ -3,18 +3,28 @@
 #include "base/base64.h"
 #include "base/fixed_text.h"
 #include "base/memory.h"
+#include "client/client.h"
 #include "config/program/interrupt.h"
-#include "console/proxy/desktop.h"
-#include "console/proxy/discovery.h"
 #include "console/proxy/relay.h"
+#include "console/proxy/upstreams.h"
 #include "redis/state/resp/resp_client.h"
 #include "tools/common/advice.h"
 #include "tools/common/cli.h"
 #include "tools/common/exit_status.h"
 #include "wire/http/browser_ports.h"
+#include "wire/native_frames/admin.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <spawn.h>
+#include <stdint.h>
 #include <stdlib.h>
+#include <string.h>
+#include <sys/types.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 enum {
     /* Pages keep their undo history in the storage of their origin, which includes the port. */
@@ -25,6 +35,26 @@ enum {
 };
 
 static const char name[] = "console";
+
+/* The owner sets the first two fields, and zeroes the others. The struct must outlive the client,
+ * which ends a pending request when it is freed. */
+struct discovery {
+    struct kvapp_client *client;
+    struct upstreams *upstreams;
+
+    struct admin_request request;
+    bool is_asking;
+    bool lacks_leader; /* The server that replied last may be cut off from the others. */
+    bool is_denied;    /* Retries would count as password guesses, so polling has stopped. */
+    uint64_t due_us;
+    uint64_t index; /* of the newest membership so far */
+};
+
+/* A zeroed struct is ready for use. */
+struct desktop {
+    pid_t opener; /* the process that opens the link; 0: none is running */
+    bool has_input_ended;
+};
 
 /* The cluster, or one of its shards. */
 struct target {
@@ -50,6 +80,63 @@ static void run_turn(struct console *console)
 {
     const int err = loop_turn(console->client->loop, TURN_MS);
     CHECK(err == 0);
+}
+
+/* ---- polling the membership ---- */
+
+/* Polls the cluster's membership with the native client, which needs no permission for that. */
+
+enum { PERIOD_US = 2 * 1000 * 1000 };
+
+/* Passes a membership on to `upstreams`, unless it is outdated. */
+static void discovery_take(struct discovery *discovery, const struct kvapp_peers *peers)
+{
+    struct listed_upstream list[MEMBERS_MAX];
+    size_t count = 0;
+    discovery->lacks_leader = peers->leader == 0;
+    if (peers->count == 0 || peers->index < discovery->index) {
+        return;
+    }
+    for (const struct kvapp_peer *peer = peers->at; peer < peers->at + peers->count; peer++) {
+        list[count] = (struct listed_upstream){.id = peer->id, .is_witness = peer->witness};
+        count += address_add_port(peer->address, discovery->client->port_offset,
+                                  list[count].address) == 0;
+    }
+    discovery->index = peers->index;
+    upstreams_set(discovery->upstreams, list, count);
+}
+
+static void on_reply(void *context, const struct kvapp_reply *reply)
+{
+    struct discovery *discovery = context;
+    struct admin_response response;
+    discovery->is_asking = false;
+    discovery->due_us = io_now_us(discovery->client->loop->io) + PERIOD_US;
+    if (reply->status == KV_ERR_LOGIN) {
+        discovery->is_denied = true;
+        (void)fprintf(stderr, "kvapp console: %s; restart it with valid credentials\n",
+                      kvapp_client_error(discovery->client));
+    } else if (reply->status == 0 &&
+               admin_response_decode(slice_of(reply->data, reply->size), &response) == 0) {
+        const struct kvapp_peers peers = admin_peers_of(&response);
+        discovery_take(discovery, &peers);
+    }
+}
+
+/* Sends the next request if it is due. Call it after each turn of the event loop. */
+static void discovery_step(struct discovery *discovery)
+{
+    struct kvapp_client *client = discovery->client;
+    if (discovery->is_asking || discovery->is_denied ||
+        io_now_us(client->loop->io) < discovery->due_us) {
+        return;
+    }
+    if (discovery->lacks_leader) {
+        client_apply_decision(client, ROUTE_LEADER, route_no_leader(&client->routes[ROUTE_LEADER]));
+    }
+    discovery->is_asking = true;
+    discovery->request = (struct admin_request){.verb = ADMIN_LIST};
+    client_submit_request(client, on_reply, discovery)->admin = &discovery->request;
 }
 
 /* ---- startup ---- */
@@ -241,6 +328,67 @@ static void put_authorization(const struct access *access, struct buf *out)
     base64_encode(buf_slice(&login), out);
     buf_print(out, "\r\n");
     buf_done(&login);
+}
+
+/* ---- the desktop ---- */
+
+/* The administrator's terminal and browser. */
+
+static bool is_set(const char *variable)
+{
+    const char *value = getenv(variable);
+    return value != NULL && value[0] != '\0';
+}
+
+/* Opens the link if the program runs at a terminal with a display. A failure is not reported,
+ * because the link has been printed. */
+static void desktop_open_browser(struct desktop *desktop, const char *link)
+{
+    if (!isatty(STDOUT_FILENO) || (!is_set("DISPLAY") && !is_set("WAYLAND_DISPLAY"))) {
+        return;
+    }
+    char program[] = "xdg-open";
+    char *const arguments[] = {program, (char *)(uintptr_t)link, NULL};
+    posix_spawn_file_actions_t files;
+    posix_spawnattr_t attributes;
+    sigset_t signals;
+    (void)posix_spawn_file_actions_init(&files);
+    for (int file = STDIN_FILENO; file <= STDERR_FILENO; file++) {
+        (void)posix_spawn_file_actions_addopen(&files, file, "/dev/null", O_RDWR, 0);
+    }
+    (void)posix_spawnattr_init(&attributes);
+    (void)sigemptyset(&signals);
+    (void)posix_spawnattr_setsigmask(&attributes, &signals);
+    (void)sigaddset(&signals, SIGPIPE);
+    (void)posix_spawnattr_setsigdefault(&attributes, &signals);
+    /* In a process group of its own, the browser survives Ctrl-C. */
+    (void)posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF |
+                                                    POSIX_SPAWN_SETPGROUP);
+    if (posix_spawnp(&desktop->opener, program, &files, &attributes, arguments, environ) != 0) {
+        desktop->opener = 0;
+    }
+    (void)posix_spawnattr_destroy(&attributes);
+    (void)posix_spawn_file_actions_destroy(&files);
+}
+
+/* Returns whether Enter was pressed since the last call. Does not wait. */
+static bool desktop_poll(struct desktop *desktop)
+{
+    if (desktop->opener != 0 && waitpid(desktop->opener, NULL, WNOHANG) != 0) {
+        desktop->opener = 0;
+    }
+    struct pollfd input = {.fd = STDIN_FILENO, .events = POLLIN};
+    if (desktop->has_input_ended || poll(&input, 1, 0) != 1) {
+        return false;
+    }
+    const pid_t foreground = tcgetpgrp(STDIN_FILENO);
+    if (foreground > 0 && foreground != getpgrp()) {
+        return false; /* A background job that reads from its terminal is stopped. */
+    }
+    char typed[256];
+    const ssize_t size = read(STDIN_FILENO, typed, sizeof typed);
+    desktop->has_input_ended = size <= 0;
+    return size > 0 && memchr(typed, '\n', (size_t)size) != NULL;
 }
 
 /* ---- serving ---- */

@@ -1,12 +1,9 @@
 # `kvapp console`, which is not part of libkvapp.
 console_proxy_sources = files(
     'console.c',
-    'desktop.c',
-    'discovery.c',
     'gate.c',
     'relay.c',
     'routes.c',
-    'socket_owner.c',
     'tunnel.c',
     'upstreams.c',
     'wire.c',

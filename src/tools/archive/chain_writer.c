@@ -11,7 +11,6 @@
 #include "config/program/clock.h"
 #include "tools/archive/catalog.h"
 #include "tools/backup/rotation.h"
-#include "tools/common/time_text.h"
 
 #include <inttypes.h>
 #include <openssl/rand.h>

@@ -10,7 +10,6 @@
 #include "tools/connection/shard_discovery.h"
 #include "tools/connection/transaction.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 enum { ELECTION_POLL_MS = 50 };

@@ -4,7 +4,6 @@
 #include "base/codec.h"
 #include "base/feature_level.h"
 #include "base/hash.h"
-#include "base/memory.h"
 #include "base/mutation.h"
 #include "cluster/decisions.h"
 #include "kvapp/err.h"

@@ -1,7 +1,6 @@
 #include "tools/history/joined_history.h"
 
 #include "base/amounts.h"
-#include "base/fixed_text.h"
 #include "base/memory.h"
 #include "store/encoding/command.h"
 #include "store/slots/records.h"

@@ -1,7 +1,6 @@
 #include "tools/setup/init.h"
 
 #include "base/assert.h"
-#include "base/fixed_text.h"
 #include "base/memory.h"
 #include "config/program/config_save.h"
 #include "server/option_checks/server_check.h"

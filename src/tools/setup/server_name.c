@@ -4,7 +4,6 @@
 #include "tools/setup/host_list.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 
 /* Notes that the name fits a server at `address`. Returns the text, for its description. */
 static struct buf *add_meaning(struct named_machine *machine, const char *address)

@@ -2,8 +2,6 @@
 
 #include "server/option_checks/shard_check.h"
 
-#include <stdlib.h>
-
 /* The options with a port that only one server of a machine can have. */
 static const enum option_id port_options[] = {OPTION_LISTEN, OPTION_HTTP_PORT, OPTION_ETCD_PORT};
 enum { PORT_OPTION_COUNT = sizeof port_options / sizeof port_options[0] };

@@ -15,7 +15,6 @@
 #include "tools/shell/output_result.h"
 #include "tools/shell/shard_admin/scope.h"
 #include "tools/shell/shell.h"
-#include "tools/shell/steps.h"
 
 #include "base/hash.h"
 #include "base/limits.h"
@@ -24,7 +23,6 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 

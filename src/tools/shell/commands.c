@@ -3,8 +3,6 @@
 #include "tools/common/advice.h"
 #include "tools/shell/command_help.h"
 #include "tools/shell/commands_member.h"
-#include "tools/shell/commands_revoke.h"
-#include "tools/shell/commands_users.h"
 #include "tools/shell/data_commands/commands_types.h"
 #include "tools/shell/data_commands/notes.h"
 #include "tools/shell/handlers.h"

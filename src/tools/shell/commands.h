@@ -51,7 +51,7 @@ struct cli {
     uint32_t timeout_ms;
     bool verbose;     /* after each command, print the leader and the time it took */
     FILE *remarks;    /* where `verbose` prints */
-    struct buf steps; /* what steps.h prints there */
+    struct buf steps; /* what steps_print prints there */
     /* Long commands call this to check for Ctrl-C. NULL: they never stop early */
     bool (*interrupted)(void);
     const struct backup_functions *backups;
@@ -206,5 +206,13 @@ bool cli_get_status(struct cli *cli, struct kvapp_member *members, size_t *ret_c
 
 /* Prints why cli_get_status has reached no server. */
 void cli_show_unreachable(struct cli *cli);
+
+/* ---- --trace, which prints the steps that the servers report for each request ---- */
+
+/* Enables tracing for subsequent requests. */
+void steps_begin(struct cli *cli);
+
+/* Prints the steps reported since the last call. */
+void steps_print(struct cli *cli);
 
 #endif

@@ -1,5 +1,5 @@
-#include "tools/shell/commands_revoke.h"
-
+/* The command `revoke`. It records the keys in the administrator's directory first, then issues new
+ * ones, and then tells the cluster. So after any failure, `revoke reapply` completes it. */
 #include "base/fixed_text.h"
 #include "base/memory.h"
 #include "config/program/clock.h"
@@ -9,12 +9,11 @@
 #include "tools/setup/revoked_file.h"
 #include "tools/setup/server_name.h"
 #include "tools/shell/commands_member.h"
-#include "tools/shell/commands_users.h"
+#include "tools/shell/handlers.h"
 #include "tools/shell/trust_calls.h"
 #include "tools/shell/withdrawals.h"
 
 #include <errno.h>
-#include <inttypes.h>
 #include <stdlib.h>
 
 enum { POLL_NS = 100 * 1000000L, QUORUM_POLLS = 30 };

@@ -1,4 +1,5 @@
-#include "tools/shell/commands_users.h"
+/* The command `acl`: shows and changes the users of the cluster. */
+#include "tools/shell/handlers.h"
 
 #include "tools/shell/data_commands/commands_types.h"
 #include "tools/shell/output_result.h"

@@ -12,7 +12,6 @@
 #include "tools/shell/data_commands/notes.h"
 #include "tools/shell/keyspace/keyspace.h"
 #include "tools/shell/shard_admin/scope.h"
-#include "tools/shell/steps.h"
 #include "tools/shell/withdrawals.h"
 
 #include <ctype.h>
@@ -360,4 +359,26 @@ enum exit_status cli_command_run(struct cli *cli, const struct slice *words, siz
 enum exit_status cli_command_run_verbatim(struct cli *cli, const struct slice *words, size_t count)
 {
     return run(cli, words, count, NULL, true);
+}
+
+/* ---- --trace ---- */
+
+static void add(void *context, const struct kvapp_step *step)
+{
+    struct cli *cli = context;
+    buf_print(&cli->steps, "%10.3f ms  %s\n", (double)step->after_us / 1000, step->text);
+}
+
+void steps_begin(struct cli *cli)
+{
+    kvapp_client_trace(cli->client, add, cli);
+}
+
+void steps_print(struct cli *cli)
+{
+    if (cli->steps.size > 0) {
+        (void)fflush(cli->output.out); /* The result comes first. */
+        (void)fwrite(cli->steps.data, 1, cli->steps.size, cli->remarks);
+        buf_done(&cli->steps);
+    }
 }

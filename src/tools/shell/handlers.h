@@ -1,4 +1,4 @@
-/* The functions that the table of commands.c runs, by their files. */
+/* The functions that the table of commands.c runs, and those that these commands share, by file. */
 #ifndef TOOLS_SHELL_HANDLERS_H
 #define TOOLS_SHELL_HANDLERS_H
 
@@ -50,5 +50,19 @@ enum exit_status top_run(struct cli *cli, const struct cli_call *call);
 /* ---- tools/backup/commands_backup.c ---- */
 
 enum exit_status commands_backup_run(struct cli *cli, const struct cli_call *call);
+
+/* ---- commands_users.c ---- */
+
+enum exit_status commands_users_run(struct cli *cli, const struct cli_call *call);
+
+/* Finds out whether the user exists, or prints an error. */
+enum exit_status commands_users_find(struct cli *cli, struct slice user, bool *ret_exists);
+
+/* ---- commands_revoke.c ---- */
+
+enum exit_status commands_revoke_run(struct cli *cli, const struct cli_call *call);
+
+/* Before a user is created: revokes and deletes the certificate of an earlier user of that name. */
+enum exit_status commands_revoke_predecessor(struct cli *cli, const char *user);
 
 #endif

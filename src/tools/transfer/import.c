@@ -19,7 +19,6 @@
 #include "io/io.h"
 #include "log/snapshot_format.h"
 #include "scripts/state/library.h"
-#include "search/state/definitions/synonyms.h"
 #include "store/commands/functions.h"
 #include "tools/common/cli.h"
 #include "tools/common/exit_status.h"

@@ -1,6 +1,5 @@
 #include "tools/transfer/import_definitions.h"
 
-#include "client/client.h"
 #include "store/encoding/reply_value.h"
 
 #include <stdio.h>

@@ -1,6 +1,5 @@
 #include "tools/undo/kept_history.h"
 
-#include "base/fixed_text.h"
 #include "base/memory.h"
 #include "config/program/destination.h"
 #include "tools/data_reader/inspection.h"

@@ -7,7 +7,6 @@
 #include "config/program/interrupt.h"
 #include "store/values/tombstones.h"
 #include "store/values/value_kind.h"
-#include "tools/common/time_text.h"
 #include "tools/shell/status/info.h"
 
 #include <inttypes.h>

@@ -1,8 +1,6 @@
 #include "tools/undo/selection.h"
 
-#include "store/commands/call.h"
 #include "store/commands/internal_call.h"
-#include "store/encoding/command_iterator.h"
 #include "store/kv/kv.h"
 #include "tools/data_reader/inspection.h"
 #include "tools/undo/etcd_operations.h"

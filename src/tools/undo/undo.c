@@ -7,7 +7,6 @@
 #include "config/program/clock.h"
 #include "config/program/interrupt.h"
 #include "tools/common/exit_status.h"
-#include "tools/common/time_text.h"
 #include "tools/history/shard_places.h"
 #include "tools/undo/report.h"
 #include "tools/undo/run.h"

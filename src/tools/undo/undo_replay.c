@@ -2,7 +2,6 @@
 
 #include "base/fixed_text.h"
 #include "config/program/clock.h"
-#include "tools/common/time_text.h"
 #include "tools/history/history_place.h"
 #include "tools/undo/writers.h"
 

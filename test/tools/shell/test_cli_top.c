@@ -1,5 +1,5 @@
 /* How `top` merges the answers of servers, and prints them: cli/top. */
-#include "tools/shell/top/top_output.h"
+#include "tools/shell/top/top_report.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

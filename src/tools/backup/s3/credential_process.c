@@ -1,8 +1,10 @@
 /*
+ * Gets keys from the program that credential_process names.
+ *
  * The child process shares our standard error, where it can prompt and explain its failures. It
  * does not get our standard input, which may carry commands or a backup.
  */
-#include "tools/backup/s3/credential_process.h"
+#include "tools/backup/s3/keys.h"
 
 #include "base/fixed_text.h"
 #include "base/memory.h"

@@ -8,7 +8,6 @@
 #include "base/memory.h"
 #include "io/tls.h"
 #include "tools/backup/s3/config_file.h"
-#include "tools/backup/s3/credential_process.h"
 #include "tools/backup/s3/failure.h"
 
 #include <pthread.h>

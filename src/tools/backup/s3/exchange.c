@@ -1,10 +1,12 @@
 /*
+ * One attempt of a request to S3: connects (with proxy and TLS), sends and receives.
+ *
  * Each attempt has a connection of its own: a backup needs few requests, most of them large, and no
  * connection can go stale in the hour between two backups.
  *
  *     connect ─► [CONNECT to a proxy ─► its response] ─► [TLS] ─► the request ─► its response
  */
-#include "tools/backup/s3/exchange.h"
+#include "tools/backup/s3/request.h"
 
 #include "base/version.h"
 #include "tools/backup/s3/failure.h"

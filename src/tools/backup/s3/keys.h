@@ -25,4 +25,11 @@ void s3_keys_done(struct s3_keys *keys);
 /* Whether the text is NULL or can be the value of an HTTP header. */
 bool s3_fits_header(const char *text);
 
+/* ---- credential_process.c ---- */
+
+/* Runs the command without a shell, and kills it after `timeout_s` or once `interrupted`, which may
+ * be NULL, returns true. No message repeats its arguments or output, which may hold secrets. */
+bool s3_credential_process_run(const char *command, unsigned timeout_s, bool (*interrupted)(void),
+                               char *error, size_t error_size, struct s3_keys *ret_keys);
+
 #endif

@@ -1,7 +1,6 @@
 #include "tools/backup/s3/profile.h"
 
 #include "base/fixed_text.h"
-#include "base/memory.h"
 
 #include <stdlib.h>
 #include <strings.h>

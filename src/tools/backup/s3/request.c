@@ -4,7 +4,6 @@
 #include "config/program/clock.h"
 #include "config/program/destination.h"
 #include "tools/backup/s3/credentials.h"
-#include "tools/backup/s3/exchange.h"
 #include "tools/backup/s3/failure.h"
 #include "tools/backup/s3/xml.h"
 

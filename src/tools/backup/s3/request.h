@@ -64,4 +64,14 @@ bool s3_download_write(struct s3 *s3, struct s3_download *download,
 bool s3_download_finish(struct s3 *s3, struct s3_download *download,
                         const struct http_response *response);
 
+/* ---- exchange.c ---- */
+
+/* Computes the checksums of the request's body. Returns false if its file cannot be read. */
+bool s3_exchange_checksum(struct s3 *s3, const struct s3_request *request,
+                          struct s3_checksums *sums);
+
+/* Sends the request, and waits. Returns whether a complete response has arrived, with any status.
+ */
+bool s3_exchange_run(struct s3 *s3, struct s3_request *request, const struct s3_checksums *sums);
+
 #endif

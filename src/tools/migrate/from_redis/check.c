@@ -6,7 +6,6 @@
 #include "store/values/modules.h"
 #include "store/values/value_kind.h"
 #include "tools/migrate/from_redis/dumps.h"
-#include "tools/migrate/from_redis/indexes.h"
 #include "tools/migrate/from_redis/loss_review.h"
 #include "tools/migrate/from_redis/memory_estimate.h"
 #include "tools/migrate/from_redis/mirror.h"

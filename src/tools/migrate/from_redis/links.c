@@ -4,7 +4,6 @@
 #include "tools/migrate/from_redis/follower.h"
 
 #include "base/memory.h"
-#include "tools/migrate/from_redis/indexes.h"
 #include "tools/migrate/from_redis/loss_review.h"
 #include "tools/migrate/from_redis/mirror.h"
 #include "tools/migrate/from_redis/pairs.h"

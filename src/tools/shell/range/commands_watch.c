@@ -19,7 +19,6 @@
 #include "base/number.h"
 
 #include <inttypes.h>
-#include <stdarg.h>
 
 enum {
     PAUSE_MS_MIN = 5, /* The pause doubles while nothing changes. */

@@ -11,7 +11,6 @@
  */
 #include "tools/shell/shard_admin/commands_shard.h"
 
-#include "base/amounts.h"
 #include "base/fixed_text.h"
 #include "base/memory.h"
 #include "client/shards.h"

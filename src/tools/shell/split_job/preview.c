@@ -12,8 +12,6 @@
 #include "tools/shell/status/info.h"
 #include "tools/shell/table.h"
 
-#include <inttypes.h>
-
 enum {
     BASE_MEMORY = 64 << 20, /* all that a witness needs */
     REDIS_DATABASES = 16,

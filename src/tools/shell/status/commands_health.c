@@ -8,7 +8,6 @@
 #include "tools/shell/status/overview.h"
 #include "tools/shell/status/status.h"
 
-#include "base/limits.h"
 #include "base/number.h"
 
 #include <stdio.h>

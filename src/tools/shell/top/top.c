@@ -4,7 +4,7 @@
 #include "config/program/clock.h"
 #include "config/program/interrupt.h"
 #include "tools/shell/data_commands/notes.h"
-#include "tools/shell/top/top_output.h"
+#include "tools/shell/top/top_report.h"
 
 #include <stdlib.h>
 #include <sys/ioctl.h>

@@ -1,4 +1,5 @@
-#include "tools/shell/top/top_output.h"
+/* Prints the client activity of all servers. */
+#include "tools/shell/top/top_report.h"
 
 #include "base/escape.h"
 #include "store/values/value_kind.h"

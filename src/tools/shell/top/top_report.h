@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "base/limits.h"
 #include "kvapp/client.h"
+#include "tools/shell/output.h"
 #include "tools/shell/status/overview.h"
 
 enum top_kind {
@@ -93,5 +94,14 @@ void top_report_add(struct top_report *report, const struct kvapp_activity *acti
 bool top_report_is_scanning(const struct top_report *report);
 /* Sorts the tables, after all replies have been added. */
 void top_report_sort(struct top_report *report);
+
+/* ---- top_output.c ---- */
+
+/* Prints the tables, in at most `lines` lines if that leaves room for a few rows. Names are
+ * escaped. */
+void top_output_text(FILE *out, const struct top_report *report, size_t lines);
+
+/* Returns the report as JSON, with all rows. */
+json_t *top_output_json(struct output *output, const struct top_report *report);
 
 #endif
