@@ -100,7 +100,6 @@ tools_sources = files(
     'history/later_log.c',
     'history/log_replay.c',
     'history/shard_places.c',
-    'indexes/compare.c',
     'indexes/from_info.c',
     'indexes/from_rdb.c',
     'indexes/index_commands.c',

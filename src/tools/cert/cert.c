@@ -1,4 +1,5 @@
-#include "tools/cert/cert.h"
+/* The subcommand `kvapp cert`: makes the certificates of a cluster and its clients. */
+#include "tools/subcommands.h"
 
 #include "base/address_list.h"
 #include "config/config_file.h"

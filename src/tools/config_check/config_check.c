@@ -1,4 +1,6 @@
 /*
+ * The subcommand `kvapp config`: checks a configuration file, or makes a server reload it.
+ *
  * `kvapp config check FILE`. First checks each line separately. If all lines are valid, checks the
  * options together, as `kvapp server --config FILE` would, and then the files that they name. Any
  * finding of the review (config/review.h) is an error.
@@ -6,7 +8,7 @@
  * The variables in the environment do not override FILE, because they may be meant for a client.
  * Without FILE, they and the arguments after -- are the server's options.
  */
-#include "tools/config_check/config_check.h"
+#include "tools/subcommands.h"
 
 #include "base/address_list.h"
 #include "base/memory.h"

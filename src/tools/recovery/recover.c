@@ -1,4 +1,6 @@
 /*
+ * The subcommand `kvapp recover`: makes a new cluster of one server after a majority was lost.
+ *
  * When a majority of the servers is lost, the rest cannot elect a leader. That is intended, because
  * some acknowledged writes may have existed only on the lost servers. A user who accepts losing
  * those writes can create a new single-server cluster with this command.
@@ -7,7 +9,7 @@
  * the only member. The cluster id is new, so the other old servers cannot connect: their logs may
  * differ. They join again with empty directories.
  */
-#include "tools/recovery/recover.h"
+#include "tools/subcommands.h"
 
 #include "base/fixed_text.h"
 #include "base/memory.h"

@@ -1,4 +1,6 @@
-#include "tools/recovery/reset_admin.h"
+/* `kvapp reset-admin`: restores an administrator through the data directory of a running server.
+ * server/admin_reset.h has the server's side. */
+#include "tools/subcommands.h"
 
 #include "config/config_file.h"
 #include "config/program/password.h"

@@ -1,4 +1,6 @@
 /*
+ * The subcommand `kvapp restore`: makes a data directory from a backup.
+ *
  * Makes a data directory from a backup. The state comes from the file, the members come from the
  * command line, and the cluster is new.
  *
@@ -19,7 +21,7 @@
  * A shard is restored like any cluster. Its new cluster id keeps it from serving, and from
  * contacting other shards, until it is assembled (src/shards/README.md).
  */
-#include "tools/recovery/restore.h"
+#include "tools/subcommands.h"
 
 #include "base/fixed_text.h"
 #include "base/hash.h"

@@ -1,5 +1,9 @@
-/* The result is an ordinary backup of the old cluster, so restore, verify and export accept it. */
-#include "tools/rewind/rewind.h"
+/*
+ * kvapp rewind: writes a backup of a past moment.
+ *
+ * The result is an ordinary backup of the old cluster, so restore, verify and export accept it.
+ */
+#include "tools/subcommands.h"
 
 #include "base/amounts.h"
 #include "base/fixed_text.h"

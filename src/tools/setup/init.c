@@ -1,4 +1,5 @@
-#include "tools/setup/init.h"
+/* The subcommand `kvapp init`, which creates the files of a new cluster (cluster_directory.h). */
+#include "tools/subcommands.h"
 
 #include "base/assert.h"
 #include "base/memory.h"

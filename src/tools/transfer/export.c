@@ -17,7 +17,7 @@
  * there is something to clean up. At other times it kills the process immediately, even during a
  * wait for a disk or a pipe.
  */
-#include "tools/transfer/transfer.h"
+#include "tools/subcommands.h"
 
 #include "base/address_list.h"
 #include "base/fixed_text.h"

@@ -4,12 +4,7 @@
  *     file ──► rdb_read_file ──► on_key ──► import_key ──► the cluster
  *                                  └──────► import_leave_out: expired, too large, of a module ...
  */
-#include "tools/common/terminal.h"
-#include "tools/transfer/import_definitions.h"
-#include "tools/transfer/import_keys.h"
-#include "tools/transfer/import_lz4.h"
-#include "tools/transfer/report_losses.h"
-#include "tools/transfer/transfer.h"
+#include "tools/subcommands.h"
 
 #include "base/amounts.h"
 #include "base/escape.h"
@@ -22,7 +17,12 @@
 #include "store/commands/functions.h"
 #include "tools/common/cli.h"
 #include "tools/common/exit_status.h"
+#include "tools/common/terminal.h"
 #include "tools/common/unnamed_cluster.h"
+#include "tools/transfer/import_definitions.h"
+#include "tools/transfer/import_keys.h"
+#include "tools/transfer/import_lz4.h"
+#include "tools/transfer/report_losses.h"
 #include "types/dump/index_record.h"
 #include "types/rdb/foreign.h"
 #include "types/rdb/module.h"

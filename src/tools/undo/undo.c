@@ -1,5 +1,9 @@
-/* Runs undo for one cluster, or for each shard in turn. */
-#include "tools/undo/undo.h"
+/*
+ * kvapp undo: copies keys from a past moment into the running cluster, as new writes.
+ *
+ * Runs undo for one cluster, or for each shard in turn.
+ */
+#include "tools/subcommands.h"
 
 #include "base/amounts.h"
 #include "base/fixed_text.h"
