@@ -1,10 +1,9 @@
 #include "sim/accidents.h"
 
 #include "base/memory.h"
-#include "cluster/node.h"
 #include "cluster/peers/peers.h"
 #include "server/server.h"
-#include "sim/run.h"
+#include "sim/server.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -24,17 +23,11 @@ enum {
 
 struct machine {
     struct accidents *run;
-    char name[16];
-    char address[32];
-    struct sim_host *host;
-    struct io *io;
-    struct kvapp_node *node; /* NULL while it is down */
-    struct sim_event supervisor;
+    struct server base;
     struct sim_image *hidden; /* its disk, while that is not mounted */
     struct sim_image *below;  /* what the mount point has had without the disk, or NULL */
     struct sim_image *copy;   /* of its directory while it was running, or NULL */
     bool is_lost;             /* Its disk has been wiped, or replaced by a copy. */
-    bool is_muted;
     bool was_asking;
     uint64_t blank_us;       /* when it last ran without data or a vote */
     uint64_t voted_in;       /* the last cluster in which it has had a term */
@@ -81,58 +74,27 @@ static uint64_t now_us(const struct accidents *run)
 
 /* ---- servers ---- */
 
-static void log_line(void *context, enum kvapp_log_level level, const char *line)
-{
-    const struct machine *machine = context;
-    (void)level;
-    if (!machine->is_muted) {
-        SIMULATION_TRACE(&machine->run->simulation, machine->name, "%s", line);
-    }
-}
-
 static void start(struct sim_event *event)
 {
-    struct machine *machine = CONTAINER_OF(event, struct machine, supervisor);
+    struct machine *machine = CONTAINER_OF(event, struct machine, base.supervisor);
     struct accidents *run = machine->run;
     struct kvapp_node_options options;
-    kvapp_node_options_init(&options);
-    options.bind = machine->address;
+    sim_server_boot(&machine->base, &options);
+    options.protected_mode = true; /* These runs have no clients on other hosts. */
     options.cluster = run->list;
-    options.data_dir = "/data";
     options.founding = run->is_manual ? KVAPP_FOUNDING_MANUAL : KVAPP_FOUNDING_AUTOMATIC;
     options.replace_lost = run->replaces_lost;
-    options.witness =
-        run->simulation.options->has_witnesses && machine == &run->machines[run->count - 1];
     options.segment_size = SEGMENT_SIZE;
-    options.log = log_line;
-    options.log_context = machine;
-    options.log_level = trace_wanted(run->simulation.options->trace, TRACE_DEBUG) ? KVAPP_LOG_DEBUG
-                                                                                  : KVAPP_LOG_ERROR;
-    char error[512];
-    sim_host_boot(machine->host, &machine->io);
-    CHECK(node_new_on(machine->io, &options, error, sizeof error, &machine->node) == 0);
+    (void)sim_server_launch(&machine->base, &options);
     machine->was_asking = false;
     machine->checked_term = 0;
-}
-
-static void free_process(struct machine *machine)
-{
-    machine->is_muted = true;
-    kvapp_node_free(machine->node);
-    machine->is_muted = false;
-    io_free(machine->io);
-    machine->node = NULL;
 }
 
 static void crash(struct machine *machine, enum sim_crash how)
 {
     struct simulation *simulation = &machine->run->simulation;
-    if (machine->node != NULL) {
-        simulation->result->crashes++;
-        sim_host_crash(machine->host, how);
-        free_process(machine);
-    }
-    sim_world_schedule_in(simulation->world, &machine->supervisor,
+    sim_server_crash(&machine->base, how);
+    sim_world_schedule_in(simulation->world, &machine->base.supervisor,
                           simulation_draw_wide(simulation, 100, SECOND_US));
 }
 
@@ -151,7 +113,7 @@ static void on_written(struct kvapp_proposal *proposal, int status, uint64_t rev
     struct accidents *run = write->leader->run;
     struct simulation *simulation = &run->simulation;
     (void)revision;
-    if (status != 0 || write->leader->is_muted) {
+    if (status != 0 || write->leader->base.muted) {
         return;
     }
     write->is_acknowledged = true;
@@ -167,12 +129,12 @@ static void on_written(struct kvapp_proposal *proposal, int status, uint64_t rev
                         run->first_cluster, write->cluster_id);
     }
     for (size_t i = 0; i < run->count && simulation->result->answered == 1; i++) {
-        const bool is_voter = node_member(&write->leader->node->core, i + 1) != NULL;
+        const bool is_voter = node_member(&write->leader->base.node->core, i + 1) != NULL;
         if (is_voter && run->machines[i].has_members_of != write->cluster_id &&
             !run->has_spoiled_founding) {
             simulation_fail(simulation, "recorded",
                             "a write is acknowledged, but %s has no members",
-                            run->machines[i].name);
+                            run->machines[i].base.name);
         }
     }
 }
@@ -186,13 +148,14 @@ static void write_at(struct machine *machine)
     }
     struct write *write = &run->writes[run->write_count];
     struct buf bytes = {0};
-    *write = (struct write){
-        .proposal.done = on_written, .leader = machine, .cluster_id = machine->node->cluster_id};
+    *write = (struct write){.proposal.done = on_written,
+                            .leader = machine,
+                            .cluster_id = machine->base.node->cluster_id};
     encode(OPERATION_PUT, run->write_count, &bytes);
-    if (kvapp_node_propose(machine->node, bytes.data, bytes.size, &write->proposal) == 0) {
+    if (kvapp_node_propose(machine->base.node, bytes.data, bytes.size, &write->proposal) == 0) {
         run->write_count++;
         run->simulation.result->operations++;
-        sim_host_wake(machine->host);
+        sim_host_wake(machine->base.host);
     }
     buf_done(&bytes);
 }
@@ -215,7 +178,7 @@ static bool has_key(const struct kvapp_node *node, size_t number)
 static void check_keys(struct machine *machine)
 {
     struct accidents *run = machine->run;
-    const struct kvapp_node *node = machine->node;
+    const struct kvapp_node *node = machine->base.node;
     const struct raft *raft = node->core.raft;
     const uint64_t applied = kvapp_node_applied_index(node);
     if (!node_leads(node) || machine->checked_term == raft_term(raft) || applied == 0 ||
@@ -228,7 +191,7 @@ static void check_keys(struct machine *machine)
         const struct write *write = &run->writes[i];
         if (write->is_acknowledged && write->cluster_id == node->cluster_id && !has_key(node, i)) {
             simulation_fail(&run->simulation, "durability", "%s leads without write %zu",
-                            machine->name, i);
+                            machine->base.name, i);
         }
     }
 }
@@ -240,18 +203,18 @@ static void check_others(const struct machine *machine, bool has_prepared, bool 
         if (has_prepared &&
             (other->blank_us == 0 || other->blank_us + ANSWER_AGE_US < now_us(run))) {
             simulation_fail(&run->simulation, "all-empty", "%s prepares a cluster without %s",
-                            machine->name, other->name);
+                            machine->base.name, other->base.name);
         }
         if (is_first_leader && other->voted_in == 0) {
             simulation_fail(&run->simulation, "all-vote", "%s leads first without the vote of %s",
-                            machine->name, other->name);
+                            machine->base.name, other->base.name);
         }
     }
 }
 
 static void check(struct machine *machine)
 {
-    const struct kvapp_node *node = machine->node;
+    const struct kvapp_node *node = machine->base.node;
     const struct raft *raft = node->core.raft;
     const bool is_asking = node->peers->admission.is_asking;
     const bool has_prepared = machine->was_asking && !is_asking && node->config.join[0] == '\0';
@@ -273,23 +236,23 @@ static void check(struct machine *machine)
 
 static void turn(struct machine *machine)
 {
-    struct kvapp_node *node = machine->node;
+    struct kvapp_node *node = machine->base.node;
     (void)kvapp_node_step(node, 0);
     if (node->shared.state == NODE_ENDED) { /* Its directory is that of a replaced member. */
         const int err = node->ended_err;
         if (err != KV_ERR_REMOVED && err != KV_ERR_OUTDATED) {
             simulation_fail(&machine->run->simulation, "stays-up", "%s stopped unexpectedly: %s",
-                            machine->name, kvapp_node_error(node));
+                            machine->base.name, kvapp_node_error(node));
         }
-        free_process(machine);
-        sim_world_schedule_in(machine->run->simulation.world, &machine->supervisor, SECOND_US);
+        sim_server_free_process(&machine->base);
+        sim_world_schedule_in(machine->run->simulation.world, &machine->base.supervisor, SECOND_US);
         return;
     }
     if (node->shared.state != NODE_CLOSING) {
         check(machine);
     }
     if (node->shared.more_work) {
-        sim_host_wake(machine->host);
+        sim_host_wake(machine->base.host);
     }
 }
 
@@ -300,8 +263,8 @@ static void turn(struct machine *machine)
 static void use_ticket(struct accidents *run, struct machine *machine)
 {
     struct simulation *simulation = &run->simulation;
-    const struct found_response response = submit_found(machine->node, run->ticket_id, NULL);
-    sim_host_wake(machine->host);
+    const struct found_response response = submit_found(machine->base.node, run->ticket_id, NULL);
+    sim_host_wake(machine->base.host);
     if (!simulation->healed && response.state != FOUND_EMPTY && simulation_chance(simulation, 20)) {
         SIMULATION_TRACE(simulation, "admin", "is interrupted");
         run->admin_back_us = now_us(run) + simulation_draw_wide(simulation, MS_US, 8 * SECOND_US);
@@ -320,7 +283,7 @@ static void tick(struct sim_event *event)
     struct accidents *run = CONTAINER_OF(event, struct accidents, tick);
     run->ticks++;
     for (struct machine *machine = run->machines; machine < run->machines + run->count; machine++) {
-        const struct kvapp_node *node = machine->node;
+        const struct kvapp_node *node = machine->base.node;
         if (node != NULL && run->has_ticket && now_us(run) >= run->admin_back_us &&
             (view_waiting(node) != NULL || view_is_serving(node))) {
             use_ticket(run, machine);
@@ -335,20 +298,14 @@ static void tick(struct sim_event *event)
 
 /* ---- accidents ---- */
 
-static void make_empty(struct machine *machine)
-{
-    sim_disk_wipe(machine->host);
-    CHECK(sim_disk_make_path(machine->host, "/data") == 0);
-}
-
 /* Saves the mounted file system in `*saved`, and shows `*shown` instead. */
 static void swap_disk(struct machine *machine, struct sim_image **saved, struct sim_image **shown)
 {
     crash(machine, SIM_CRASH_POWER);
-    *saved = sim_disk_snapshot(machine->host);
-    make_empty(machine);
+    *saved = sim_disk_snapshot(machine->base.host);
+    sim_server_wipe_disk(&machine->base);
     if (*shown != NULL) {
-        sim_disk_restore(machine->host, *shown);
+        sim_disk_restore(machine->base.host, *shown);
         sim_image_free(*shown);
         *shown = NULL;
     }
@@ -357,7 +314,7 @@ static void swap_disk(struct machine *machine, struct sim_image **saved, struct 
 static void hide(struct machine *machine)
 {
     if (machine->hidden == NULL) {
-        SIMULATION_TRACE(&machine->run->simulation, machine->name, "starts without its disk");
+        SIMULATION_TRACE(&machine->run->simulation, machine->base.name, "starts without its disk");
         swap_disk(machine, &machine->hidden, &machine->below);
     }
 }
@@ -365,36 +322,37 @@ static void hide(struct machine *machine)
 static void give_back(struct machine *machine)
 {
     if (machine->hidden != NULL) {
-        SIMULATION_TRACE(&machine->run->simulation, machine->name, "has its disk again");
+        SIMULATION_TRACE(&machine->run->simulation, machine->base.name, "has its disk again");
         swap_disk(machine, &machine->below, &machine->hidden);
     }
 }
 
 static void wipe(struct machine *machine)
 {
-    SIMULATION_TRACE(&machine->run->simulation, machine->name, "has its disk wiped");
+    SIMULATION_TRACE(&machine->run->simulation, machine->base.name, "has its disk wiped");
     crash(machine, SIM_CRASH_POWER);
-    make_empty(machine);
+    sim_server_wipe_disk(&machine->base);
     machine->is_lost |= machine->hidden == NULL;
 }
 
 /* Nothing can recognize an old copy of a stopped server, or of a cluster's only member. */
 static void take_copy(struct machine *machine)
 {
-    if (machine->node != NULL && view_is_serving(machine->node) && machine->hidden == NULL &&
-        newest_members(machine->node)->count > 1 && machine->run->count > 1) {
-        SIMULATION_TRACE(&machine->run->simulation, machine->name, "has its directory copied");
+    if (machine->base.node != NULL && view_is_serving(machine->base.node) &&
+        machine->hidden == NULL && newest_members(machine->base.node)->count > 1 &&
+        machine->run->count > 1) {
+        SIMULATION_TRACE(&machine->run->simulation, machine->base.name, "has its directory copied");
         sim_image_free(machine->copy);
-        machine->copy = sim_disk_snapshot(machine->host);
+        machine->copy = sim_disk_snapshot(machine->base.host);
     }
 }
 
 static void put_back_copy(struct machine *machine)
 {
     if (machine->copy != NULL && machine->hidden == NULL) {
-        SIMULATION_TRACE(&machine->run->simulation, machine->name, "starts from its copy");
+        SIMULATION_TRACE(&machine->run->simulation, machine->base.name, "starts from its copy");
         crash(machine, SIM_CRASH_POWER);
-        sim_disk_restore_files(machine->host, machine->copy);
+        sim_disk_restore_files(machine->base.host, machine->copy);
         machine->is_lost = true;
     }
 }
@@ -414,8 +372,8 @@ static void set_isolated(struct machine *machine, bool is_isolated)
     struct accidents *run = machine->run;
     for (struct machine *other = run->machines; other < run->machines + run->count; other++) {
         if (other != machine) {
-            sim_link_block(machine->host, other->host, is_isolated);
-            sim_link_block(other->host, machine->host, is_isolated);
+            sim_link_block(machine->base.host, other->base.host, is_isolated);
+            sim_link_block(other->base.host, machine->base.host, is_isolated);
         }
     }
 }
@@ -471,9 +429,7 @@ static void begin(struct accidents *run)
 {
     struct simulation *simulation = &run->simulation;
     const struct simulation_options *options = simulation->options;
-    prng_init(&simulation->chance, options->seed);
-    simulation->world = sim_world_new(prng_next(&simulation->chance));
-    sim_world_trace(simulation->world, options->trace);
+    simulation_create_world(simulation);
     static const size_t counts[] = {1, 2, 3, 3, 3, 5};
     run->count = options->servers != 0
                      ? options->servers
@@ -487,14 +443,15 @@ static void begin(struct accidents *run)
         struct machine *machine = &run->machines[i];
         char host[16];
         const size_t size = strlen(run->list);
-        *machine = (struct machine){.run = run, .supervisor.run = start};
+        *machine = (struct machine){.run = run, .base.supervisor.run = start};
         (void)snprintf(host, sizeof host, "10.0.0.%u", (uint8_t)(i + 1));
-        (void)snprintf(machine->name, sizeof machine->name, "server %u", (uint8_t)(i + 1));
-        (void)snprintf(machine->address, sizeof machine->address, "%s:7000", host);
+        (void)snprintf(machine->base.name, sizeof machine->base.name, "server %u",
+                       (uint8_t)(i + 1));
+        sim_server_init(&machine->base, simulation, host);
+        machine->base.is_witness = options->has_witnesses && i == run->count - 1;
         (void)snprintf(run->list + size, sizeof run->list - size, "%s%s:7000", i == 0 ? "" : ",",
                        host);
-        machine->host = sim_host_new(simulation->world, host);
-        make_empty(machine);
+        sim_server_wipe_disk(&machine->base); /* This only adds to the hash. */
         crash(machine, SIM_CRASH_KILL);
     }
     simulation->result->servers = simulation->result->first_voters = (uint32_t)run->count;
@@ -552,13 +509,10 @@ void accidents_simulate(const struct simulation_options *options,
     if (!ret_result->failed) {
         recover(run);
     }
-    ret_result->hash = sim_world_hash(simulation->world);
-    ret_result->time_us = now_us(run);
-    ret_result->step = ret_result->failed ? ret_result->step : simulation->step;
+    simulation_record_result(simulation);
     ret_result->commits = ret_result->answered;
     for (struct machine *machine = run->machines; machine < run->machines + run->count; machine++) {
-        crash(machine, SIM_CRASH_KILL);
-        sim_world_cancel(simulation->world, &machine->supervisor);
+        sim_server_done(&machine->base);
         sim_image_free(machine->hidden);
         sim_image_free(machine->below);
         sim_image_free(machine->copy);

@@ -10,7 +10,6 @@
 #include "sim/faults/crash_faults.h"
 #include "sim/faults/memory_faults.h"
 #include "sim/internals.h"
-#include "sim/logged_branches.h"
 #include "sim/memory/ceiling.h"
 #include "sim/shape.h"
 
@@ -19,7 +18,6 @@
 #include <stdlib.h>
 
 enum {
-    RAFT_PORT = 7000,
     LOOK_US = 1000 * 1000,
     RESTART_US = 1000 * 1000, /* when the supervisor restarts a server that ended by itself */
     FIRST_START_US = 200 * 1000,
@@ -33,23 +31,8 @@ enum {
 
 bool server_is_member(const struct server *server)
 {
-    const struct reference_log *log = server->cluster->simulation->reference_log;
+    const struct reference_log *log = server->simulation->reference_log;
     return raft_find_member(log->membership->membership, server->number + 1) != NULL;
-}
-
-/* ---- log lines ---- */
-
-static void log_line(void *context, enum kvapp_log_level level, const char *line)
-{
-    struct server *server = context;
-    struct simulation *simulation = server->cluster->simulation;
-    if (server->muted) {
-        return;
-    }
-    if (level <= KVAPP_LOG_INFO) {
-        logged_branches_count(simulation, line);
-    }
-    SIMULATION_TRACE(simulation, server->name, "%s", line);
 }
 
 /* ---- start, crash, stop ---- */
@@ -61,23 +44,10 @@ static void supervise(struct sim_event *event)
 
 static void restart_later(struct server *server, uint64_t down_us)
 {
-    struct sim_world *world = server->cluster->simulation->world;
+    struct sim_world *world = server->simulation->world;
     if (server->supervised && !server->refused && !server->retired) {
         sim_world_schedule_in(world, &server->supervisor, down_us);
     }
-}
-
-/* Frees the objects of a process that has ended or was killed. */
-static void free_process(struct server *server)
-{
-    server->muted = true;
-    kvapp_node_free(server->node);
-    server->muted = false;
-    io_free(server->io);
-    server->node = NULL;
-    server->io = NULL;
-    server->stopping = false;
-    server->paused_leading = false;
 }
 
 static uint64_t disk_errors(const struct simulation *simulation)
@@ -91,7 +61,7 @@ static uint64_t disk_errors(const struct simulation *simulation)
  * The cluster may still have the old address of a member that has moved. */
 static void draw_join(struct server *server)
 {
-    struct simulation *simulation = server->cluster->simulation;
+    struct simulation *simulation = server->simulation;
     const struct raft_membership *members = simulation->reference_log->membership->membership;
     size_t count = members->count;
     CHECK(count > 0);
@@ -115,7 +85,7 @@ static void draw_join(struct server *server)
 
 static void take_role(struct server *server)
 {
-    struct simulation *simulation = server->cluster->simulation;
+    struct simulation *simulation = server->simulation;
     if (server->is_witness != server->starts_as_witness) {
         simulation_reached(simulation,
                            server->is_witness ? REACHED_FROM_WITNESS : REACHED_TO_WITNESS);
@@ -131,20 +101,15 @@ void cluster_start(struct server *server)
     if (server->node != NULL || server->refused || server->retired) {
         return;
     }
-    sim_world_cancel(simulation->world, &server->supervisor);
-    sim_host_boot(server->host, &server->io);
+    server->starts++;
+    take_role(server);
+    struct kvapp_node_options options;
+    sim_server_boot(server, &options);
     if (simulation->options->seed % THREADS_SEEDS == THREADS_SEEDS - 1 &&
         !simulation->options->calm) {
         sim_threads_start(server->io);
     }
-    server->starts++;
-    take_role(server);
-    struct kvapp_node_options options;
-    kvapp_node_options_init(&options);
-    options.protected_mode = false; /* Simulated clients have their own hosts, and no password. */
     options.node_id = server->number + 1;
-    options.bind = server->address;
-    options.witness = server->is_witness;
     if (server->disk != NULL) {
         options.cluster = cluster->unmounted_list;
     } else if (server->joins) {
@@ -153,7 +118,6 @@ void cluster_start(struct server *server)
     } else {
         options.cluster = cluster->members;
     }
-    options.data_dir = "/data";
     options.timing = cluster->timing;
     options.reads = cluster->reads;
     options.redis_writes = cluster->redis_writes;
@@ -177,27 +141,22 @@ void cluster_start(struct server *server)
     options.undo_retention_ms =
         simulation->options->seed % UNDO_LOG_SEEDS == 1 ? UNDO_RETENTION_MS : 0;
     options.etcd_progress_interval_ms = ETCD_PROGRESS_MS;
-    options.log = log_line;
-    options.log_context = server;
     /* The level changes what a server allocates, and --trace must not change a run in which memory
      * is short. */
     const bool logs_all = simulation->options->has_pressure ||
                           memory_faults_are_drawn(simulation->memory) ||
                           trace_wanted(simulation->options->trace, TRACE_DEBUG);
     options.log_level = logs_all ? KVAPP_LOG_DEBUG : KVAPP_LOG_INFO;
-    char error[512];
     server->view.fresh = server->disk == NULL;
     server->heard_leader = false;
-    server->disk_errors = disk_errors(server->cluster->simulation);
+    server->disk_errors = disk_errors(server->simulation);
     ceiling_begin_start(simulation->ceiling, server);
-    int err = node_new_on(server->io, &options, error, sizeof error, &server->node);
+    const bool is_up = sim_server_launch(server, &options);
     ceiling_end_start(simulation->ceiling, server);
-    if (err != 0) {
-        simulation_fail(simulation, "start", "%s cannot be created: %s", server->name, error);
-        server->node = NULL;
-        io_free(server->io);
-        server->io = NULL;
-    } else if (server->old && !quorums_is_upgraded(cluster)) {
+    if (!is_up) {
+        return;
+    }
+    if (server->old && !quorums_is_upgraded(cluster)) {
         server->node->level.understood = LEVEL_FLOOR;
     } else {
         server->was_new = true;
@@ -210,7 +169,7 @@ static void check_storage(struct server *server)
     server->heard_leader = server->heard_leader || kvapp_node_leader(server->node) != 0;
     if (server->node->core.storage != NULL) {
         if (!server->heard_leader && internals_log_was_quarantined(server->node->core.storage)) {
-            simulation_fail(server->cluster->simulation, "repair",
+            simulation_fail(server->simulation, "repair",
                             "%s quarantined its log before it had heard from a leader",
                             server->name);
         }
@@ -229,33 +188,21 @@ static void lose_power(struct server *server)
     struct sim_disk_faults milder = disk;
     milder.ruin_ppm = server->spares_sectors ? disk.ruin_ppm : 0;
     sim_disk_set(server->host, &milder);
-    sim_host_crash(server->host, SIM_CRASH_POWER);
+    sim_server_crash(server, SIM_CRASH_POWER);
     sim_disk_set(server->host, &disk);
 }
 
 void cluster_crash(struct server *server, enum sim_crash crash, uint64_t down_us)
 {
-    struct simulation *simulation = server->cluster->simulation;
     if (server->node == NULL) {
         return;
     }
-    simulation->result->crashes++;
     if (crash == SIM_CRASH_POWER) {
         lose_power(server);
     } else {
-        sim_host_crash(server->host, crash);
+        sim_server_crash(server, crash);
     }
-    free_process(server);
     restart_later(server, down_us);
-}
-
-void cluster_stop(struct server *server)
-{
-    if (server->node != NULL && !server->stopping) {
-        server->stopping = true;
-        kvapp_node_stop(server->node);
-        sim_host_wake(server->host);
-    }
 }
 
 void cluster_start_later(struct server *server, uint64_t after_us)
@@ -268,9 +215,8 @@ void cluster_start_later(struct server *server, uint64_t after_us)
 void cluster_wipe(struct server *server, uint64_t down_us)
 {
     cluster_crash(server, SIM_CRASH_POWER, down_us);
-    SIMULATION_TRACE(server->cluster->simulation, server->name, "has its disk wiped");
-    sim_disk_wipe(server->host);
-    CHECK(sim_disk_make_path(server->host, "/data") == 0);
+    SIMULATION_TRACE(server->simulation, server->name, "has its disk wiped");
+    sim_server_wipe_disk(server);
     server->before_wipe = server->view;
     server->view = (struct view){0};
     server->founder = !server->joins;
@@ -281,10 +227,9 @@ void cluster_wipe(struct server *server, uint64_t down_us)
 void cluster_unmount(struct server *server, uint64_t down_us)
 {
     cluster_crash(server, SIM_CRASH_KILL, down_us);
-    SIMULATION_TRACE(server->cluster->simulation, server->name, "starts without its disk");
+    SIMULATION_TRACE(server->simulation, server->name, "starts without its disk");
     server->disk = sim_disk_snapshot(server->host);
-    sim_disk_wipe(server->host);
-    CHECK(sim_disk_make_path(server->host, "/data") == 0);
+    sim_server_wipe_disk(server);
     cluster_start_later(server, down_us);
 }
 
@@ -294,7 +239,7 @@ void cluster_mount(struct server *server, uint64_t down_us)
         return;
     }
     cluster_crash(server, SIM_CRASH_KILL, down_us);
-    SIMULATION_TRACE(server->cluster->simulation, server->name, "has its disk again");
+    SIMULATION_TRACE(server->simulation, server->name, "has its disk again");
     sim_disk_restore(server->host, server->disk);
     sim_image_free(server->disk);
     server->disk = NULL;
@@ -303,8 +248,8 @@ void cluster_mount(struct server *server, uint64_t down_us)
 
 void cluster_move(struct server *server, const char *address, uint64_t down_us)
 {
-    SIMULATION_TRACE(server->cluster->simulation, server->name, "moves from %s to %s",
-                     server->address, address);
+    SIMULATION_TRACE(server->simulation, server->name, "moves from %s to %s", server->address,
+                     address);
     cluster_crash(server, SIM_CRASH_KILL, down_us);
     (void)snprintf(server->address, sizeof server->address, "%s", address);
     server->joins = true;
@@ -313,7 +258,7 @@ void cluster_move(struct server *server, const char *address, uint64_t down_us)
 void cluster_retire(struct server *server)
 {
     cluster_crash(server, SIM_CRASH_KILL, RESTART_US);
-    sim_world_cancel(server->cluster->simulation->world, &server->supervisor);
+    sim_world_cancel(server->simulation->world, &server->supervisor);
     server->retired = true;
 }
 
@@ -344,7 +289,7 @@ static bool may_end(struct simulation *simulation, const struct server *server, 
 
 static void process_ended(struct server *server)
 {
-    struct simulation *simulation = server->cluster->simulation;
+    struct simulation *simulation = server->simulation;
     int err = server->node->ended_err;
     bool opened = server->node->core.raft != NULL;
     char sentence[300];
@@ -352,7 +297,7 @@ static void process_ended(struct server *server)
     SIMULATION_TRACE(simulation, server->name, "has stopped: %s",
                      err == 0 ? "as requested" : sentence);
     bool asked = server->stopping && err == 0;
-    free_process(server);
+    sim_server_free_process(server);
     if (!asked && !may_end(simulation, server, err, opened)) {
         simulation_fail(simulation, "stays-up", "%s stopped unexpectedly: %s", server->name,
                         sentence);
@@ -370,7 +315,7 @@ static void process_ended(struct server *server)
 
 static void step(struct server *server)
 {
-    struct ceiling *ceiling = server->cluster->simulation->ceiling;
+    struct ceiling *ceiling = server->simulation->ceiling;
     ceiling_enter(ceiling, server);
     (void)kvapp_node_step(server->node, 0);
     ceiling_leave(ceiling, server);
@@ -381,7 +326,7 @@ static void step(struct server *server)
  * data. */
 static void step_without_disk(struct server *server)
 {
-    struct simulation *simulation = server->cluster->simulation;
+    struct simulation *simulation = server->simulation;
     step(server);
     if (kvapp_node_role(server->node) == RAFT_LEADER) {
         simulation_fail(simulation, "begin-anew",
@@ -496,21 +441,18 @@ uint64_t cluster_election_us(const struct cluster *cluster)
 
 static void make_server(struct cluster *cluster, size_t number)
 {
-    struct simulation *simulation = cluster->simulation;
     struct server *server = &cluster->servers[number];
     char host[32];
     (void)snprintf(host, sizeof host, "10.0.0.%zu", number + 1);
-    (void)snprintf(server->address, sizeof server->address, "%s:%d", host, RAFT_PORT);
+    sim_server_init(server, cluster->simulation, host);
     (void)snprintf(server->name, sizeof server->name, "server %zu", number + 1);
     server->cluster = cluster;
     server->number = number;
-    server->host = sim_host_new(simulation->world, host);
     server->supervisor.run = supervise;
     server->supervised = true;
     server->joins = number >= cluster->first_count;
     server->founder = !server->joins;
     CHECK(sim_host_number(server->host) == number);
-    CHECK(sim_disk_make_path(server->host, "/data") == 0);
 }
 
 struct cluster *cluster_new(struct simulation *simulation)
@@ -563,11 +505,7 @@ void cluster_free(struct cluster *cluster)
     sim_world_cancel(cluster->simulation->world, &cluster->look);
     for (size_t i = 0; i < SERVERS_MAX; i++) {
         struct server *server = &cluster->servers[i];
-        sim_world_cancel(cluster->simulation->world, &server->supervisor);
-        if (server->node != NULL) {
-            sim_host_crash(server->host, SIM_CRASH_KILL);
-            free_process(server);
-        }
+        sim_server_done(server);
         sim_image_free(server->disk);
         view_done(&server->view);
         view_done(&server->before_wipe);

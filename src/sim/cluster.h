@@ -1,5 +1,5 @@
 /*
- * The servers of a run. Each is a complete production server on its own simulated host, together
+ * The servers of a run (server.h), each
  * with the state that the checkers saw last (struct view). A simulated supervisor restarts a server
  * that is down, with two exceptions: a removed server, and the server of a single-node cluster that
  * refuses to start because its log is damaged.
@@ -14,52 +14,12 @@
 #ifndef SIM_CLUSTER_H
 #define SIM_CLUSTER_H
 
-#include "cluster/node.h"
 #include "cluster/peers/peers.h"
 #include "server/connections/front.h"
 #include "server/server.h"
-#include "sim/checks/server_checks.h"
-#include "sim/run.h"
+#include "sim/server.h"
 
 enum { SERVERS_MAX = 9 };
-
-struct server {
-    struct cluster *cluster;
-    size_t number; /* 0, 1, ... */
-    char name[32];
-    char address[48];
-    char join[48]; /* the address for --join */
-    struct sim_host *host;
-    struct io *io;
-    struct kvapp_node *node; /* NULL while the server is down */
-    struct sim_event supervisor;
-    uint64_t starts;      /* how often a process was started */
-    uint64_t disk_errors; /* the number of injected disk errors when the server started */
-    bool supervised;      /* the supervisor restarts the server when it is down */
-    bool stopping;        /* the server was asked to stop */
-    bool joins;           /* the server starts with --join instead of --cluster */
-    bool founder;         /* the server's directory contains the list of the initial members */
-    bool refused;         /* the server refuses to start, because its log is damaged */
-    bool retired;         /* the server was removed from the cluster and never starts again */
-    /* the disk was wiped after the cluster knew the incarnation of its data directory */
-    bool wiped;
-    bool runs_on_copy; /* its directory is a copy, and it has not caught up yet: faults/copies.h */
-    bool may_be_damaged; /* the disk may fail or rot, which counts against the fault budget */
-    bool paused_leading; /* the server was leader when it was paused, and has not run since */
-    bool spares_sectors; /* the log survives a power loss that corrupts whole physical sectors */
-    bool heard_leader;   /* the server has known a leader since it started */
-    bool muted;          /* ignore the server's log lines: its process is dead and is being freed */
-    bool old;     /* the server starts as the last release, as long as the cluster's feature level
-                     allows that */
-    bool was_new; /* the server has run the current version */
-    bool is_witness;         /* the role of its latest process */
-    bool starts_as_witness;  /* the role of its next process */
-    uint64_t damage;         /* sim_disk_damage after its last turn */
-    uint64_t last_at_damage; /* its last entry when that number changed */
-    struct view view;
-    struct view before_wipe; /* what the server had acknowledged before its disk was wiped */
-    struct sim_image *disk;  /* the server's unmounted disk; NULL: the disk is mounted */
-};
 
 /* Whether the server can take part in the cluster. */
 static inline bool server_is_sound(const struct server *server)
@@ -108,8 +68,6 @@ void cluster_start(struct server *server);
 void cluster_start_later(struct server *server, uint64_t after_us);
 /* Kills the process or cuts the machine's power. The server restarts after `down_us`. */
 void cluster_crash(struct server *server, enum sim_crash crash, uint64_t down_us);
-/* Asks the server to stop cleanly, as SIGTERM does. */
-void cluster_stop(struct server *server);
 /* Cuts the machine's power and wipes its disk. */
 void cluster_wipe(struct server *server, uint64_t down_us);
 /* cluster_unmount kills the process and restarts it with an empty disk and with unmounted_list for

@@ -27,7 +27,7 @@ sim_sources = files(
     'accidents.c',
     'cluster.c',
     'internals.c',
-    'logged_branches.c',
+    'server.c',
     'shape.c',
     'sim.c',
     'archive/archive_client.c',

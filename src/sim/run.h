@@ -15,6 +15,7 @@ struct clocks;
 struct cluster;
 struct crash_faults;
 struct faults;
+struct kvapp_client;
 struct reference_log;
 struct memory_faults;
 struct operators;
@@ -56,6 +57,14 @@ static inline void simulation_reached(struct simulation *simulation, enum reache
 {
     simulation->result->reached[branch]++;
 }
+
+/* Every kind of run begins by creating its world from the seed, and ends by recording the hash, the
+ * time and the injected faults in its result, before it frees its processes. */
+void simulation_create_world(struct simulation *simulation);
+void simulation_record_result(struct simulation *simulation);
+
+/* Runs a turn of a process that uses the client library. */
+void simulation_run_client(struct kvapp_client *client, struct sim_host *host);
 
 /* The setup and teardown steps of simulation_run. Between the two calls, `simulation` holds the
  * complete state of the run. */

@@ -8,6 +8,7 @@
  */
 #include "sim/sim.h"
 
+#include "client/client.h"
 #include "sim/accidents.h"
 #include "sim/archive/archive_client.h"
 #include "sim/checks/liveness.h"
@@ -103,14 +104,36 @@ bool simulation_chance(struct simulation *simulation, uint32_t percent)
     return prng_chance(&simulation->chance, percent, 100);
 }
 
+void simulation_create_world(struct simulation *simulation)
+{
+    prng_init(&simulation->chance, simulation->options->seed);
+    simulation->world = sim_world_new(prng_next(&simulation->chance));
+    sim_world_trace(simulation->world, simulation->options->trace);
+}
+
+void simulation_record_result(struct simulation *simulation)
+{
+    struct simulation_result *result = simulation->result;
+    result->hash = sim_world_hash(simulation->world);
+    result->time_us = sim_world_now(simulation->world);
+    result->step = result->failed ? result->step : simulation->step;
+    memcpy(result->injected, sim_world_counters(simulation->world)->faults,
+           sizeof result->injected);
+}
+
+void simulation_run_client(struct kvapp_client *client, struct sim_host *host)
+{
+    (void)kvapp_client_run(client, 0);
+    if (!list_empty(&client->loop->marked)) {
+        sim_host_wake(host);
+    }
+}
+
 /* ---- the run ---- */
 
 void simulation_begin(struct simulation *simulation)
 {
-    const struct simulation_options *options = simulation->options;
-    prng_init(&simulation->chance, options->seed);
-    simulation->world = sim_world_new(prng_next(&simulation->chance));
-    sim_world_trace(simulation->world, options->trace);
+    simulation_create_world(simulation);
     simulation->cluster = cluster_new(simulation);
     simulation->ceiling = ceiling_new(simulation);
     simulation->clocks = clocks_new(simulation);
@@ -169,9 +192,7 @@ static void heal(struct simulation *simulation, const struct client_group *exclu
 void simulation_end(struct simulation *simulation)
 {
     struct simulation_result *result = simulation->result;
-    const struct sim_counters *counters = sim_world_counters(simulation->world);
-    result->hash = sim_world_hash(simulation->world);
-    result->time_us = sim_world_now(simulation->world);
+    simulation_record_result(simulation);
     result->servers = (uint32_t)simulation->cluster->count;
     result->first_voters = (uint32_t)simulation->cluster->first_count;
     result->faults = faults_drawn(simulation->faults);
@@ -181,13 +202,7 @@ void simulation_end(struct simulation *simulation)
     if (crash_faults_are_drawn(simulation->crashes)) {
         result->faults |= 1u << FAULT_CRASH;
     }
-    for (size_t i = 0; i < SIM_FAULT_COUNT; i++) {
-        result->injected[i] = counters->faults[i];
-    }
-    result->reached[REACHED_THREAD_OVERTAKEN] = counters->faults[SIM_FAULT_THREAD_OVERTAKEN];
-    if (!result->failed) {
-        result->step = simulation->step;
-    }
+    result->reached[REACHED_THREAD_OVERTAKEN] = result->injected[SIM_FAULT_THREAD_OVERTAKEN];
     service_free(simulation->service);
     simulation->service = NULL; /* Clients report the requests that they give up. */
     memory_faults_free(simulation->memory);

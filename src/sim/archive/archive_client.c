@@ -253,8 +253,7 @@ bool archive_client_turn(struct archive_client *archiver, const struct sim_host 
     if (archiver->is_in_round) {
         after_turn(archiver, fiber_resume(archiver->fiber));
     } else if (archiver->client != NULL) {
-        (void)kvapp_client_run(archiver->client, 0);
-        after_turn(archiver, false);
+        simulation_run_client(archiver->client, archiver->host);
     } else {
         (void)io_run(archiver->io, 0);
     }

@@ -528,8 +528,7 @@ static void count_transfer(struct simulation *simulation, struct server *server)
  * free its Lua memory. */
 static bool may_have_huge_value(const struct server *server, const struct task *task)
 {
-    return server->cluster->simulation->options->has_pressure &&
-           strcmp(task->kind->name, "a script") == 0;
+    return server->simulation->options->has_pressure && strcmp(task->kind->name, "a script") == 0;
 }
 
 /* The two rules of io/task.h. */

@@ -258,7 +258,7 @@ static bool needs_operator(const struct simulation *simulation,
 /* Returns what the member still lacks, or NULL. The text may be part of *health. */
 static const char *find_defect(const struct server *server, struct health *health)
 {
-    const struct simulation *simulation = server->cluster->simulation;
+    const struct simulation *simulation = server->simulation;
     if (server->node == NULL) {
         return "it is down";
     }

@@ -22,13 +22,13 @@ enum {
 
 bool troubles_disk_is_full(const struct server *server)
 {
-    return faults_limited_disk(server->cluster->simulation->faults, server, DISK_RETRY_US);
+    return faults_limited_disk(server->simulation->faults, server, DISK_RETRY_US);
 }
 
 static bool is_learner(const struct server *server)
 {
     const struct raft_member *member = raft_find_member(
-        server->cluster->simulation->reference_log->membership->membership, server->number + 1);
+        server->simulation->reference_log->membership->membership, server->number + 1);
     return member == NULL || !member->voter;
 }
 
@@ -36,21 +36,20 @@ bool troubles_is_too_small(const struct server *server)
 {
     const struct kvapp_node *node = server->node;
     return node != NULL && is_learner(server) &&
-           memory_faults_are_tight(server->cluster->simulation->memory) &&
-           node->catch_up.is_too_small &&
+           memory_faults_are_tight(server->simulation->memory) && node->catch_up.is_too_small &&
            memory_capacity(&node->memory) < node->catch_up.leader.state_size;
 }
 
 static bool has_fault(const struct server *server)
 {
     return server->stopping || !server_is_sound(server) || sim_host_is_paused(server->host) ||
-           faults_affect_disk(server->cluster->simulation->faults, server);
+           faults_affect_disk(server->simulation->faults, server);
 }
 
 /* Some faults make a lagging server get a snapshot, although the leader has the entries. */
 static bool receives_snapshot(const struct troubles *troubles, const struct server *server)
 {
-    const struct simulation *simulation = server->cluster->simulation;
+    const struct simulation *simulation = server->simulation;
     const bool has_cause = (memory_faults_are_drawn(simulation->memory) && is_learner(server)) ||
                            faults_limited_disk(simulation->faults, server, UINT64_MAX) ||
                            (troubles->leader != NULL && troubles->leader->may_be_damaged);
@@ -85,7 +84,7 @@ static bool has_own_trouble(const struct troubles *troubles, const struct server
 
 static bool has_bad_client_link(const struct server *server)
 {
-    const struct simulation *simulation = server->cluster->simulation;
+    const struct simulation *simulation = server->simulation;
     for (size_t i = 0; i < simulation->workload->history_link_count; i++) {
         if (network_faults_affect(simulation->workload->links[i]->host, server->host)) {
             return true;

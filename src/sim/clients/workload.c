@@ -307,10 +307,7 @@ void workload_turn(struct workload *workload, const struct sim_host *host)
         return;
     }
     struct actor *actor = workload->actors[number];
-    (void)kvapp_client_run(actor->client, 0);
-    if (!list_empty(&actor->client->loop->marked)) {
-        sim_host_wake(actor->host);
-    }
+    simulation_run_client(actor->client, actor->host);
 }
 
 struct sim_host *workload_host(struct workload *workload, size_t actor)

@@ -192,7 +192,7 @@ static void begin_move(struct copies *copies, struct server *server)
         copies->moving = server;
         copies->moving_starts = server->starts;
         copies->crashes = simulation->result->crashes;
-        cluster_stop(server);
+        sim_server_stop(server);
         sim_world_schedule_in(simulation->world, &copies->move, STOPPED_US);
     }
 }

@@ -130,7 +130,7 @@ static void fix(struct crash_faults *faults)
 static void trap(struct state_machine *machine, void *context)
 {
     const struct server *server = context;
-    struct simulation *simulation = server->cluster->simulation;
+    struct simulation *simulation = server->simulation;
     struct crash_faults *faults = simulation->crashes;
     const struct reference_log *log = simulation->reference_log;
     if (server->muted || server->disk != NULL || machine->entry_command.size == 0) {

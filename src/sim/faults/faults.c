@@ -320,7 +320,7 @@ static void inject_upgrade(struct faults *faults)
     }
     struct server *server = draw_server(faults);
     server->old = !server->old;
-    cluster_stop(server);
+    sim_server_stop(server);
 }
 
 /* Ends all present faults and starts all servers that are down. */
@@ -351,7 +351,7 @@ static void inject_kind(struct faults *faults, enum simulation_fault kind)
         inject_kill(faults);
         break;
     case FAULT_STOP:
-        cluster_stop(draw_server(faults));
+        sim_server_stop(draw_server(faults));
         break;
     case FAULT_PAUSE:
         inject_pause(faults);

@@ -91,10 +91,7 @@ bool operator_turn(struct operators *operators, const struct sim_host *host)
     if (host != operators->host) {
         return false;
     }
-    (void)kvapp_client_run(operators->client, 0);
-    if (!list_empty(&operators->client->loop->marked)) {
-        sim_host_wake(operators->host);
-    }
+    simulation_run_client(operators->client, operators->host);
     return true;
 }
 

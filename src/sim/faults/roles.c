@@ -39,19 +39,19 @@ static bool may_add_witness(const struct simulation *simulation)
 
 void roles_draw_joiner(struct server *server)
 {
-    struct simulation *simulation = server->cluster->simulation;
+    struct simulation *simulation = server->simulation;
     server->is_witness = server->starts_as_witness =
         may_add_witness(simulation) && simulation_chance(simulation, JOINER_PERCENT);
 }
 
 static void restart_in_other_role(struct server *server)
 {
-    struct simulation *simulation = server->cluster->simulation;
+    struct simulation *simulation = server->simulation;
     server->starts_as_witness = !server->starts_as_witness;
     SIMULATION_TRACE(simulation, server->name, "restarts as a %s",
                      server->starts_as_witness ? "witness" : "data member");
     if (simulation_chance(simulation, 50)) {
-        cluster_stop(server);
+        sim_server_stop(server);
     } else {
         cluster_crash(server, SIM_CRASH_KILL, simulation_draw_wide(simulation, 1000, DOWN_US_MAX));
     }

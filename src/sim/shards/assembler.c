@@ -181,7 +181,7 @@ static void on_next(struct sim_event *event)
 static void turn(void *context)
 {
     const struct assembler *assembler = context;
-    sharded_run_client(assembler->client, assembler->host);
+    simulation_run_client(assembler->client, assembler->host);
 }
 
 void assembler_begin(struct sharded *run)

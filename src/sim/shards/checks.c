@@ -17,7 +17,7 @@ static void check_slots(const struct shard_node *server, const struct map *map)
     struct sharded *run = group->run;
     if (!group->was_assigned) {
         simulation_fail(&run->simulation, "ownership", "%s owns slots without an assembly",
-                        server->name);
+                        server->base.name);
     }
     struct shard_directory *directory = shard_directory_decode(shard_stored_directory(map));
     const uint8_t *owners = run->owners_with[directory->count];
@@ -26,7 +26,7 @@ static void check_slots(const struct shard_node *server, const struct map *map)
     for (unsigned slot = (unsigned)(run->simulation.step % 61); slot < SLOTS; slot += 61) {
         if (shard_state_owns(&map->shard, slot) != (owners[slot] == group->shard)) {
             simulation_fail(&run->simulation, "ownership", "%s is wrong about slot %u of shard %u",
-                            server->name, slot, owners[slot]);
+                            server->base.name, slot, owners[slot]);
         }
     }
 }
@@ -54,7 +54,7 @@ static void check_keys(const struct shard_node *server, const struct map *map)
          item = map_next_stored(map, 0, item->key, &room)) {
         if (!may_store(server, map, keys_slot(item->key))) {
             simulation_fail(&run->simulation, "ownership", "%s stores the foreign key %.*s",
-                            server->name, (int)item->key.size, (const char *)item->key.data);
+                            server->base.name, (int)item->key.size, (const char *)item->key.data);
         }
         if (!searchers_have_key(item->key)) {
             keys_observe(run, item);
@@ -81,7 +81,7 @@ static void take_records(struct shard_node *server, const struct map *map)
     const bool is_ready = map->shard.is_set
                               ? map->shard.is_ready && map->shard.number == group->shard
                               : group->lacks_option;
-    const uint64_t applied_index = view_of(server->node).applied_index;
+    const uint64_t applied_index = view_of(server->base.node).applied_index;
     splits_observe(server, map);
     if (is_ready && map->shard.is_set && !simulation_failed(&group->run->simulation)) {
         check_slots(server, map);
@@ -101,7 +101,7 @@ static void take_records(struct shard_node *server, const struct map *map)
 
 void checks_after_turn(struct shard_node *server)
 {
-    const struct map *map = server->is_witness ? NULL : view_map(server->node);
+    const struct map *map = server->base.is_witness ? NULL : view_map(server->base.node);
     if (map == NULL) {
         return;
     }
@@ -146,8 +146,8 @@ static bool lists_current_members(const struct sharded *run,
         const struct shard_row *row = &directory->rows[shard];
         lists = row->member_count == group->count;
         for (size_t i = 0; lists && i < group->count; i++) {
-            lists = strcmp(row->members[i].address, group->nodes[i].address) == 0 &&
-                    row->members[i].is_witness == group->nodes[i].is_witness;
+            lists = strcmp(row->members[i].address, group->nodes[i].base.address) == 0 &&
+                    row->members[i].is_witness == group->nodes[i].base.is_witness;
         }
     }
     return lists;
@@ -158,11 +158,11 @@ static const char *find_difference(const struct shard_node *server, const struct
 {
     const struct group *group = server->group;
     const struct sharded *run = group->run;
-    const struct map *map = server->node == NULL ? NULL : view_map(server->node);
+    const struct map *map = server->base.node == NULL ? NULL : view_map(server->base.node);
     if (map == NULL) {
         return "a server has no state";
     }
-    const struct shards *shards = server->node->front->shards;
+    const struct shards *shards = server->base.node->front->shards;
     if (group != run->current[group->shard]) {
         return shards->obstacle == NULL ? "a replaced shard still serves its slots" : NULL;
     }
@@ -170,7 +170,7 @@ static const char *find_difference(const struct shard_node *server, const struct
         return shards->obstacle != NULL ? shards->obstacle : "a server knows of no shards";
     }
     if (map->shard.phase != SPLIT_NONE || map->shard.has_foreign_keys ||
-        logged_members(server->node)->count != group->count) {
+        logged_members(server->base.node)->count != group->count) {
         return "a shard still has the keys or the servers of a split";
     }
     if (!have_same_items(map, first, USERS_DATABASE) ||
@@ -190,7 +190,7 @@ static const char *find_difference(const struct shard_node *server, const struct
 
 const char *checks_find_disorder(struct sharded *run)
 {
-    const struct kvapp_node *first = run->current[0]->nodes[0].node;
+    const struct kvapp_node *first = run->current[0]->nodes[0].base.node;
     const char *problem =
         assembler_problem(run) != NULL ? assembler_problem(run) : splitter_problem(run);
     if (problem != NULL || first == NULL || view_map(first) == NULL) {
@@ -198,7 +198,7 @@ const char *checks_find_disorder(struct sharded *run)
     }
     for (const struct group *group = run->groups; group < run->groups + run->group_count; group++) {
         for (size_t i = 0; problem == NULL && i < group->count; i++) {
-            problem = group->nodes[i].is_witness || group->nodes[i].is_destroyed
+            problem = group->nodes[i].base.is_witness || group->nodes[i].is_destroyed
                           ? NULL
                           : find_difference(&group->nodes[i], view_map(first));
         }

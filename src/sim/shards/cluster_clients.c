@@ -6,7 +6,6 @@
 
 #include "base/fixed_text.h"
 #include "base/memory.h"
-#include "sim/clients/redis_link.h"
 #include "sim/redis/replies.h"
 
 #include <stdio.h>
@@ -401,16 +400,11 @@ void cluster_clients_new(struct sharded *run)
     run->cluster_clients = memory_new(CLUSTER_CLIENTS, sizeof *run->cluster_clients);
     for (size_t i = 0; i < CLUSTER_CLIENTS; i++) {
         struct cluster_client *client = &run->cluster_clients[i];
-        char address[32];
-        (void)snprintf(address, sizeof address, "10.1.1.%zu", i + 1);
-        redis_link_init_alone(&client->link, &run->simulation, address, on_next, on_received,
-                              on_lost);
-        client->link.number = i;
         client->run = run;
         for (unsigned shard = 0; shard < run->count; shard++) {
             forget_address(client, shard);
         }
-        sharded_add_link(run, &client->link);
+        sharded_add_link(run, &client->link, 1, i, on_next, on_received, on_lost);
     }
 }
 

@@ -77,8 +77,8 @@ static void reconnect(struct sim_event *event)
     const struct shard_faults *faults = CONTAINER_OF(event, struct shard_faults, reconnect);
     const struct servers all = all_servers(faults->run);
     for (size_t i = 0; i < all.count * all.count; i++) {
-        struct sim_host *from = all.at[i / all.count]->host;
-        struct sim_host *to = all.at[i % all.count]->host;
+        struct sim_host *from = all.at[i / all.count]->base.host;
+        struct sim_host *to = all.at[i % all.count]->base.host;
         const struct sim_link *link = sim_link_get(from, to);
         if (link->blocked || link->delay_max_us != faults->healthy.delay_max_us) {
             sim_link_set(from, to, &faults->healthy);
@@ -108,12 +108,12 @@ static void disturb_links(struct sharded *run, enum simulation_fault kind,
             continue;
         }
         if (kind == FAULT_RESET) {
-            sim_link_reset(from->host, to->host);
+            sim_link_reset(from->base.host, to->base.host);
             continue;
         }
-        sim_link_set(from->host, to->host, &link);
+        sim_link_set(from->base.host, to->base.host, &link);
         if (is_mutual) {
-            sim_link_set(to->host, from->host, &link);
+            sim_link_set(to->base.host, from->base.host, &link);
         }
     }
     sim_world_schedule_in(run->simulation.world, &run->faults->reconnect, for_us);
@@ -156,23 +156,23 @@ static void hit(struct sharded *run, enum simulation_fault kind, struct shard_no
                 uint64_t for_us)
 {
     const uint64_t until_us = sim_world_now(run->simulation.world) + for_us;
-    if (server->node == NULL) {
+    if (server->base.node == NULL) {
         return;
     }
     if (kind == FAULT_POWER || kind == FAULT_KILL) {
         shard_node_crash(server, kind == FAULT_POWER ? SIM_CRASH_POWER : SIM_CRASH_KILL, for_us);
     } else if (kind == FAULT_STOP) {
-        shard_node_stop(server);
+        sim_server_stop(&server->base);
     } else if (kind == FAULT_PAUSE) {
-        sim_host_pause(server->host, until_us);
+        sim_host_pause(server->base.host, until_us);
     } else if (kind == FAULT_STALL) {
-        sim_disk_stall(server->host, until_us);
+        sim_disk_stall(server->base.host, until_us);
     } else if (kind == FAULT_CLOCK) {
-        sim_clock_rate(server->host,
+        sim_clock_rate(server->base.host,
                        (int32_t)sharded_draw(run, 0, 2 * RATE_PPM_MAX) - (int32_t)RATE_PPM_MAX);
     } else {
         const int64_t ms = (int64_t)simulation_draw_wide(&run->simulation, 1, JUMP_MS_MAX);
-        sim_clock_jump(server->host, sharded_chance(run, 50) ? ms : -ms);
+        sim_clock_jump(server->base.host, sharded_chance(run, 50) ? ms : -ms);
     }
 }
 
@@ -233,8 +233,8 @@ void shard_faults_new(struct sharded *run)
     struct shard_faults *faults = run->faults = memory_new(1, sizeof *faults);
     faults->run = run;
     faults->reconnect.run = reconnect;
-    faults->healthy =
-        *sim_link_get(run->groups[0].nodes[0].host, run->processes[run->process_count - 1].host);
+    faults->healthy = *sim_link_get(run->groups[0].nodes[0].base.host,
+                                    run->processes[run->process_count - 1].host);
     const uint32_t percent = (uint32_t)sharded_draw(run, 10, 70);
     for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
         struct fault_kind *fault = &faults->kinds[kinds[i]];
@@ -264,9 +264,9 @@ void shard_faults_heal(struct sharded *run)
     cancel_events(run->faults);
     reconnect(&run->faults->reconnect);
     for (size_t i = 0; i < all.count; i++) {
-        sim_clock_rate(all.at[i]->host, 0);
-        sim_disk_stall(all.at[i]->host, 0);
-        sim_host_resume(all.at[i]->host);
+        sim_clock_rate(all.at[i]->base.host, 0);
+        sim_disk_stall(all.at[i]->base.host, 0);
+        sim_host_resume(all.at[i]->base.host);
         shard_node_start(all.at[i]);
     }
     sim_network_keep_alive(run->simulation.world);

@@ -157,7 +157,7 @@ static void on_next(struct sim_event *event)
 static void turn(void *context)
 {
     const struct library_client *owner = context;
-    sharded_run_client(owner->client, owner->host);
+    simulation_run_client(owner->client, owner->host);
 }
 
 static void die(void *context)

@@ -2,14 +2,12 @@
 #ifndef SIM_SHARDS_RUN_H
 #define SIM_SHARDS_RUN_H
 
-#include "kvapp/node.h"
-#include "sim/run.h"
+#include "sim/clients/redis_link.h"
+#include "sim/server.h"
 #include "store/encoding/shard_directory.h"
 
 struct item;
-struct kvapp_client;
 struct map;
-struct redis_link;
 
 enum {
     SECOND_US = 1000 * 1000,
@@ -29,19 +27,11 @@ struct shared_view {
 };
 
 struct shard_node {
+    struct server base;
     struct group *group;
     unsigned id;
-    bool is_witness;
     bool is_destroyed; /* It never starts again. */
-    char name[32];
-    char address[24];
     char client_address[24];
-    struct sim_host *host;
-    struct io *io;
-    struct kvapp_node *node; /* NULL while the server is down */
-    struct sim_event supervisor;
-    bool is_stopping;
-    bool is_muted;         /* Its process is dead, and is being freed. */
     uint64_t keys_digest;  /* of the state that was checked last */
     uint64_t other_digest; /* the same for the users, the settings and the shard's records */
 };
@@ -138,10 +128,10 @@ void sharded_simulate(const struct simulation_options *options,
                       struct simulation_result *ret_result);
 /* Call it for each host, directly after creating it. */
 void sharded_add_process(struct sharded *run, struct sim_host *host, struct process process);
-/* Prepares and starts the process of a link that was just initialized. */
-void sharded_add_link(struct sharded *run, struct redis_link *link);
-/* Runs a turn of a client of the C library. */
-void sharded_run_client(struct kvapp_client *client, struct sim_host *host);
+/* Creates and starts the process of a link, on the host 10.1.`network`.(`number` + 1). */
+void sharded_add_link(struct sharded *run, struct redis_link *link, unsigned network, size_t number,
+                      redis_link_event_fn *on_next, redis_link_received_fn *on_received,
+                      redis_link_event_fn *on_lost);
 
 /* ---- servers.c ---- */
 
@@ -162,7 +152,6 @@ void groups_list(const struct sharded *run, char text[SIMULATED_SHARDS_MAX * LIS
 void shard_node_start(struct shard_node *server);
 /* The server restarts after `down_us`, even if it was down already. */
 void shard_node_crash(struct shard_node *server, enum sim_crash crash, uint64_t down_us);
-void shard_node_stop(struct shard_node *server);
 
 /* ---- faults.c ---- */
 

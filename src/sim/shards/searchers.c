@@ -9,7 +9,6 @@
 #include "base/fixed_text.h"
 #include "base/memory.h"
 #include "base/number.h"
-#include "sim/clients/redis_link.h"
 #include "sim/redis/replies.h"
 
 #include <inttypes.h>
@@ -245,12 +244,7 @@ void searchers_new(struct sharded *run)
 {
     run->searchers = memory_new(1, sizeof *run->searchers);
     for (size_t i = 0; i < SEARCHERS; i++) {
-        struct redis_link *link = &run->searchers->at[i].link;
-        char address[32];
-        (void)snprintf(address, sizeof address, "10.1.7.%zu", i + 1);
-        redis_link_init_alone(link, &run->simulation, address, on_next, on_received, on_lost);
-        link->number = i;
-        sharded_add_link(run, link);
+        sharded_add_link(run, &run->searchers->at[i].link, 7, i, on_next, on_received, on_lost);
     }
 }
 

@@ -2,13 +2,10 @@
 #include "sim/shards/run.h"
 
 #include "base/fixed_text.h"
-#include "cluster/node.h"
-#include "server/server.h"
 
 #include <stdio.h>
 
 enum {
-    RAFT_PORT = 7000,
     CLIENT_PORT = 8000,
     FIRST_START_US = 200 * 1000,
     SEGMENT_SIZE = 512 * 1024,
@@ -17,92 +14,44 @@ enum {
 
 /* ---- processes ---- */
 
-static void log_line(void *context, enum kvapp_log_level level, const char *line)
-{
-    const struct shard_node *server = context;
-    (void)level;
-    if (!server->is_muted) {
-        SIMULATION_TRACE(&server->group->run->simulation, server->name, "%s", line);
-    }
-}
-
 void shard_node_start(struct shard_node *server)
 {
     const struct group *group = server->group;
-    struct simulation *simulation = &group->run->simulation;
-    if (server->node != NULL || server->is_destroyed) {
+    if (server->base.node != NULL || server->is_destroyed) {
         return;
     }
-    sim_world_cancel(simulation->world, &server->supervisor);
-    sim_host_boot(server->host, &server->io);
     struct kvapp_node_options options;
-    kvapp_node_options_init(&options);
-    options.protected_mode = false; /* Simulated clients have their own hosts, and no password. */
+    sim_server_boot(&server->base, &options);
     options.node_id = server->id;
-    options.bind = server->address;
-    options.witness = server->is_witness;
     options.cluster = group->parent == NULL ? group->list : NULL;
-    options.join = group->parent == NULL ? NULL : group->parent->nodes[0].address;
+    options.join = group->parent == NULL ? NULL : group->parent->nodes[0].base.address;
     options.has_shard = !group->lacks_option;
     options.redis_mode = group->lacks_option ? KVAPP_REDIS_CLUSTER : options.redis_mode;
     options.shard = group->shard;
-    options.data_dir = "/data";
     options.timing = group->run->timing;
     options.segment_size = SEGMENT_SIZE;
     options.cache_size = CACHE_SIZE;
     options.snapshot_entries = group->run->snapshot_entries;
-    options.log = log_line;
-    options.log_context = server;
-    options.log_level =
-        trace_wanted(simulation->options->trace, TRACE_DEBUG) ? KVAPP_LOG_DEBUG : KVAPP_LOG_ERROR;
     server->keys_digest = server->other_digest = 0;
-    char error[512];
-    if (node_new_on(server->io, &options, error, sizeof error, &server->node) != 0) {
-        simulation_fail(simulation, "start", "%s cannot be created: %s", server->name, error);
-        io_free(server->io);
-    }
-}
-
-static void free_process(struct shard_node *server)
-{
-    server->is_muted = true;
-    kvapp_node_free(server->node);
-    server->is_muted = false;
-    io_free(server->io);
-    server->node = NULL;
-    server->is_stopping = false;
+    (void)sim_server_launch(&server->base, &options);
 }
 
 void shard_node_crash(struct shard_node *server, enum sim_crash crash, uint64_t down_us)
 {
-    struct simulation *simulation = &server->group->run->simulation;
-    if (server->node != NULL) {
-        simulation->result->crashes++;
-        sim_host_crash(server->host, crash);
-        free_process(server);
-    }
-    sim_world_schedule_in(simulation->world, &server->supervisor, down_us);
-}
-
-void shard_node_stop(struct shard_node *server)
-{
-    if (server->node != NULL && !server->is_stopping) {
-        server->is_stopping = true;
-        kvapp_node_stop(server->node);
-        sim_host_wake(server->host);
-    }
+    sim_server_crash(&server->base, crash);
+    sim_world_schedule_in(server->base.simulation->world, &server->base.supervisor, down_us);
 }
 
 static void supervise(struct sim_event *event)
 {
-    shard_node_start(CONTAINER_OF(event, struct shard_node, supervisor));
+    shard_node_start(CONTAINER_OF(event, struct shard_node, base.supervisor));
 }
 
 static void turn(void *context)
 {
     struct shard_node *server = context;
     struct simulation *simulation = &server->group->run->simulation;
-    struct kvapp_node *node = server->node;
+    struct kvapp_node *node = server->base.node;
     const bool was_leader = view_is_leader(node);
     (void)kvapp_node_step(node, 0);
     if (node->shared.state != NODE_ENDED) {
@@ -110,16 +59,16 @@ static void turn(void *context)
         checks_after_turn(server);
         splits_after_turn(server);
         if (node->shared.more_work) {
-            sim_host_wake(server->host);
+            sim_host_wake(server->base.host);
         }
         return;
     }
-    if (!server->is_stopping || node->ended_err != 0) {
-        simulation_fail(simulation, "stays-up", "%s stopped unexpectedly: %s", server->name,
+    if (!server->base.stopping || node->ended_err != 0) {
+        simulation_fail(simulation, "stays-up", "%s stopped unexpectedly: %s", server->base.name,
                         kvapp_node_error(node));
     }
-    free_process(server);
-    sim_world_schedule_in(simulation->world, &server->supervisor, FIRST_START_US);
+    sim_server_free_process(&server->base);
+    sim_world_schedule_in(simulation->world, &server->base.supervisor, FIRST_START_US);
 }
 
 /* ---- groups ---- */
@@ -132,19 +81,17 @@ static void add_member(struct group *group, bool is_witness)
     const unsigned id = (unsigned)group->count + (group->parent == NULL ? 0 : 100 * group->shard);
     char host[16];
     *server = (struct shard_node){
-        .group = group, .id = id, .is_witness = is_witness, .supervisor.run = supervise};
+        .group = group, .id = id, .base = {.is_witness = is_witness, .supervisor.run = supervise}};
     (void)snprintf(host, sizeof host, "10.0.%u.%u", network % GROUPS_MAX, id % 10);
-    (void)snprintf(server->address, sizeof server->address, "%s:%d", host, RAFT_PORT);
+    sim_server_init(&server->base, &run->simulation, host);
     (void)snprintf(server->client_address, sizeof server->client_address, "%s:%d", host,
                    CLIENT_PORT);
-    (void)snprintf(server->name, sizeof server->name, "server %u.%u", network, id);
+    (void)snprintf(server->base.name, sizeof server->base.name, "server %u.%u", network, id);
     const size_t size = strlen(group->list);
     (void)snprintf(group->list + size, sizeof group->list - size, "%s%u=%s:%d",
-                   size == 0 ? "" : ",", id, host, RAFT_PORT);
-    server->host = sim_host_new(run->simulation.world, host);
-    CHECK(sim_disk_make_path(server->host, "/data") == 0);
-    sharded_add_process(run, server->host, (struct process){.turn = turn, .context = server});
-    sim_world_schedule_in(run->simulation.world, &server->supervisor,
+                   size == 0 ? "" : ",", id, host, SERVER_RAFT_PORT);
+    sharded_add_process(run, server->base.host, (struct process){.turn = turn, .context = server});
+    sim_world_schedule_in(run->simulation.world, &server->base.supervisor,
                           sharded_draw(run, 0, FIRST_START_US));
     run->simulation.result->servers++;
 }
@@ -173,11 +120,7 @@ void groups_free(struct sharded *run)
     for (struct group *group = run->groups; group < run->groups + run->group_count; group++) {
         for (struct shard_node *server = group->nodes; server < group->nodes + group->count;
              server++) {
-            sim_world_cancel(run->simulation.world, &server->supervisor);
-            if (server->node != NULL) {
-                sim_host_crash(server->host, SIM_CRASH_KILL);
-                free_process(server);
-            }
+            sim_server_done(&server->base);
         }
         run->simulation.result->commits += group->applied_index;
     }
@@ -188,9 +131,8 @@ void group_wipe(struct group *group)
     for (size_t i = 0; i < group->count; i++) {
         struct shard_node *server = &group->nodes[i];
         shard_node_crash(server, SIM_CRASH_POWER, sharded_draw(group->run, 0, FIRST_START_US));
-        sim_disk_wipe(server->host);
+        sim_server_wipe_disk(&server->base);
         server->is_destroyed = false;
-        CHECK(sim_disk_make_path(server->host, "/data") == 0);
     }
     group->was_assigned = group->is_ready = group->lacks_option = false;
     group->parent = NULL;
@@ -199,7 +141,7 @@ void group_wipe(struct group *group)
 
 struct shard_node *group_draw_data_member(struct group *group)
 {
-    const size_t count = group->count - group->nodes[group->count - 1].is_witness;
+    const size_t count = group->count - group->nodes[group->count - 1].base.is_witness;
     const size_t place = sharded_draw(group->run, 0, count - 1);
     return &group->nodes[(place + group->nodes[place].is_destroyed) % count];
 }
@@ -211,10 +153,10 @@ struct shard_row group_describe(const struct group *group, uint32_t client_port_
         const struct shard_node *server = &group->nodes[i];
         struct shard_member *member = &row.members[i];
         member->id = server->id;
-        member->is_witness = server->is_witness;
-        text_copy(member->address, sizeof member->address, slice_of_string(server->address));
-        if (server->node != NULL && view_is_leader(server->node)) {
-            row.cluster_id = view_of(server->node).cluster_id;
+        member->is_witness = server->base.is_witness;
+        text_copy(member->address, sizeof member->address, slice_of_string(server->base.address));
+        if (server->base.node != NULL && view_is_leader(server->base.node)) {
+            row.cluster_id = view_of(server->base.node).cluster_id;
         }
     }
     return row;
@@ -225,7 +167,7 @@ struct group *group_at(struct sharded *run, struct slice address)
     for (struct group *group = run->groups; group < run->groups + run->group_count; group++) {
         for (size_t i = 0; i < group->count; i++) {
             const struct shard_node *server = &group->nodes[i];
-            if (!server->is_witness &&
+            if (!server->base.is_witness &&
                 slice_equal(address, slice_of_string(server->client_address))) {
                 return group;
             }

@@ -6,9 +6,8 @@
 #include "sim/shards/run.h"
 
 #include "base/memory.h"
-#include "client/client.h"
-#include "sim/clients/redis_link.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 enum {
@@ -39,21 +38,19 @@ static void restart_link(void *context)
     redis_link_start(context);
 }
 
-void sharded_add_link(struct sharded *run, struct redis_link *link)
+void sharded_add_link(struct sharded *run, struct redis_link *link, unsigned network, size_t number,
+                      redis_link_event_fn *on_next, redis_link_received_fn *on_received,
+                      redis_link_event_fn *on_lost)
 {
+    char address[40];
+    (void)snprintf(address, sizeof address, "10.1.%u.%zu", network, number + 1);
+    redis_link_init_alone(link, &run->simulation, address, on_next, on_received, on_lost);
+    link->number = number;
     link->is_directed = true;
     link->pause_us_max = LINK_PAUSE_US_MAX;
     sharded_add_process(run, link->host,
                         (struct process){.turn = run_link, .kill = restart_link, .context = link});
     redis_link_start(link);
-}
-
-void sharded_run_client(struct kvapp_client *client, struct sim_host *host)
-{
-    (void)kvapp_client_run(client, 0);
-    if (!list_empty(&client->loop->marked)) {
-        sim_host_wake(host);
-    }
 }
 
 static void advance(struct sharded *run, uint64_t for_us)
@@ -173,9 +170,7 @@ static void draw_slots(struct sharded *run)
 static void begin(struct sharded *run)
 {
     struct simulation *simulation = &run->simulation;
-    prng_init(&simulation->chance, simulation->options->seed);
-    simulation->world = sim_world_new(prng_next(&simulation->chance));
-    sim_world_trace(simulation->world, simulation->options->trace);
+    simulation_create_world(simulation);
     run->count = simulation->options->shards == 0 ? 1 : simulation->options->shards;
     run->renewed = run->down = NO_SHARD;
     run->probe_step = UINT64_MAX;
@@ -211,12 +206,7 @@ static void begin(struct sharded *run)
 static void end(struct sharded *run)
 {
     struct simulation *simulation = &run->simulation;
-    struct simulation_result *result = simulation->result;
-    result->hash = sim_world_hash(simulation->world);
-    result->time_us = sim_world_now(simulation->world);
-    result->step = result->failed ? result->step : simulation->step;
-    memcpy(result->injected, sim_world_counters(simulation->world)->faults,
-           sizeof result->injected);
+    simulation_record_result(simulation);
     shard_faults_free(run);
     searchers_free(run);
     subscribers_free(run);

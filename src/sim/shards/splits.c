@@ -38,7 +38,7 @@ static void look_at_new_servers(struct sharded *run)
     struct group *child = run->child;
     size_t stored = 0;
     for (size_t i = 0; i < child->count; i++) {
-        const struct kvapp_node *node = child->nodes[i].node;
+        const struct kvapp_node *node = child->nodes[i].base.node;
         const bool is_up = node != NULL && node->core.raft != NULL;
         stored += !is_up || raft_last_index(node->core.raft) >= run->freeze_index;
         if (is_up && node->core.skip_count > 0) {
@@ -51,7 +51,7 @@ static void look_at_new_servers(struct sharded *run)
     if (child->count == GROUP_SIZE_MAX && sharded_chance(run, LOSS_PERCENT) &&
         (run->simulation.options->faults & 1u << FAULT_WIPE) != 0) {
         struct shard_node *server = &child->nodes[sharded_draw(run, 0, child->count - 1)];
-        SIMULATION_TRACE(&run->simulation, "faults", "%s is destroyed", server->name);
+        SIMULATION_TRACE(&run->simulation, "faults", "%s is destroyed", server->base.name);
         simulation_reached(&run->simulation, REACHED_SPLIT_LOSS);
         shard_node_crash(server, SIM_CRASH_POWER, 0);
         server->is_destroyed = true;
@@ -80,11 +80,11 @@ static void take_release(struct shard_node *server, const struct map *map,
     if (run->child == NULL || server->group != run->child->parent ||
         directory->count != run->count + 1) {
         simulation_fail(&run->simulation, "ownership", "%s knows of a shard before its RELEASE",
-                        server->name);
+                        server->base.name);
         return;
     }
     SIMULATION_TRACE(&run->simulation, "faults", "shard %u has its slots", run->count);
-    if (server->node->core.applied_term != run->freeze_term) {
+    if (server->base.node->core.applied_term != run->freeze_term) {
         simulation_reached(&run->simulation, REACHED_SPLIT_FAILOVER);
     }
     run->release_ms = shard_stored_split(map).time_ms;
@@ -108,7 +108,7 @@ void splits_observe(struct shard_node *server, const struct map *map)
     const bool is_parent = run->child != NULL && server->group == run->child->parent;
     if (is_parent && split.phase == SPLIT_FROZEN && split.index > run->freeze_index) {
         run->freeze_index = split.index;
-        run->freeze_term = server->node->core.applied_term;
+        run->freeze_term = server->base.node->core.applied_term;
         strike(run);
     } else if (is_parent && split.phase == SPLIT_COPYING && split.index != 0) {
         simulation_reached(&run->simulation, REACHED_SPLIT_ABORTED);
@@ -119,7 +119,7 @@ void splits_observe(struct shard_node *server, const struct map *map)
     if (server->group == run->child && run->child->parent != NULL && map->shard.is_set &&
         map->shard.number == run->child->shard && map->time_ms < run->release_ms) {
         simulation_fail(&run->simulation, "expiry", "the clock of %s is before the parent's",
-                        server->name);
+                        server->base.name);
     }
     free(directory);
 }
@@ -129,8 +129,8 @@ void splits_observe(struct shard_node *server, const struct map *map)
 static void check_parent(struct shard_node *server)
 {
     struct sharded *run = server->group->run;
-    const struct kvapp_node *node = server->node;
-    const struct map *map = server->is_witness ? NULL : view_map(node);
+    const struct kvapp_node *node = server->base.node;
+    const struct map *map = server->base.is_witness ? NULL : view_map(node);
     if (map == NULL || map->shard.phase == SPLIT_NONE) {
         return;
     }
@@ -144,7 +144,7 @@ static void check_parent(struct shard_node *server)
             transfer->state == SNAPSHOT_SEND_CONNECTING &&
             snapshot_send_index(transfer) > run->sendable_index) {
             simulation_fail(&run->simulation, "split", "%s offers a snapshot from after FREEZE",
-                            server->name);
+                            server->base.name);
         }
     }
     if (map->shard.phase == SPLIT_FROZEN && view_is_leader(node) &&
@@ -159,22 +159,22 @@ static void check_parent(struct shard_node *server)
 static void check_new_server(const struct shard_node *server)
 {
     struct sharded *run = server->group->run;
-    const struct raft *raft = server->node->core.raft;
+    const struct raft *raft = server->base.node->core.raft;
     if (raft_last_index(raft) <= run->sendable_index) {
         return;
     }
-    if (run->count == run->child->shard || new_servers_include_self(server->node)) {
+    if (run->count == run->child->shard || new_servers_include_self(server->base.node)) {
         simulation_fail(&run->simulation, "split",
                         "%s has an entry that its parent has not applied, or that follows FREEZE",
-                        server->name);
+                        server->base.name);
     }
     const struct group *parent = run->child->parent;
     for (size_t i = 0; i < parent->count; i++) {
-        const struct kvapp_node *other = parent->nodes[i].node;
+        const struct kvapp_node *other = parent->nodes[i].base.node;
         if (other != NULL && other->core.raft != NULL &&
             raft_term(other->core.raft) >= raft_term(raft)) {
-            simulation_fail(&run->simulation, "split", "%s shares its terms with %s", server->name,
-                            parent->nodes[i].name);
+            simulation_fail(&run->simulation, "split", "%s shares its terms with %s",
+                            server->base.name, parent->nodes[i].base.name);
         }
     }
 }
@@ -182,7 +182,7 @@ static void check_new_server(const struct shard_node *server)
 void splits_after_turn(struct shard_node *server)
 {
     const struct sharded *run = server->group->run;
-    if (!splitter_is_busy(run) || server->node->core.raft == NULL) {
+    if (!splitter_is_busy(run) || server->base.node->core.raft == NULL) {
         return;
     }
     if (server->group == run->child) {

@@ -219,7 +219,7 @@ static void on_next(struct sim_event *event)
 static void turn(void *context)
 {
     const struct splitter *splitter = context;
-    sharded_run_client(splitter->client, splitter->host);
+    simulation_run_client(splitter->client, splitter->host);
 }
 
 /* ---- the run ---- */

@@ -4,7 +4,6 @@
 #include "base/fixed_text.h"
 #include "base/memory.h"
 #include "base/number.h"
-#include "sim/clients/redis_link.h"
 #include "sim/redis/replies.h"
 
 #include <inttypes.h>
@@ -105,12 +104,8 @@ static void on_lost(struct redis_link *link)
 
 void subscribers_add(struct sharded *run, unsigned shard)
 {
-    struct redis_link *link = &run->subscribers->at[shard].link;
-    char address[32];
-    (void)snprintf(address, sizeof address, "10.1.3.%u", shard + 1);
-    redis_link_init_alone(link, &run->simulation, address, on_next, on_received, on_lost);
-    link->number = shard;
-    sharded_add_link(run, link);
+    sharded_add_link(run, &run->subscribers->at[shard].link, 3, shard, on_next, on_received,
+                     on_lost);
 }
 
 void subscribers_new(struct sharded *run)

@@ -186,7 +186,7 @@ static void stop_server(struct collection_clients *clients, struct server *serve
             client->request->is_owed = true;
         }
     }
-    cluster_stop(server);
+    sim_server_stop(server);
 }
 
 static void kill_hung(struct sim_event *event)
