@@ -87,4 +87,9 @@ uint64_t simulation_draw(struct simulation *simulation, uint64_t low, uint64_t h
 uint64_t simulation_draw_wide(struct simulation *simulation, uint64_t low, uint64_t high);
 bool simulation_chance(struct simulation *simulation, uint32_t percent);
 
+/* ---- accidents.c ---- */
+
+void accidents_simulate(const struct simulation_options *options,
+                        struct simulation_result *ret_result);
+
 #endif

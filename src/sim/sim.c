@@ -9,7 +9,6 @@
 #include "sim/sim.h"
 
 #include "client/client.h"
-#include "sim/accidents.h"
 #include "sim/archive/archive_client.h"
 #include "sim/checks/liveness.h"
 #include "sim/checks/reference_log.h"
@@ -23,6 +22,7 @@
 #include "sim/faults/memory_faults.h"
 #include "sim/faults/operator.h"
 #include "sim/memory/ceiling.h"
+#include "sim/run.h"
 
 #include <stdio.h>
 

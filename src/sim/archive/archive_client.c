@@ -11,7 +11,6 @@
 #include "client/log.h"
 #include "io/fiber.h"
 #include "sim/archive/memory_archive.h"
-#include "sim/archive/rewind_check.h"
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
 #include "sim/clients/workload.h"

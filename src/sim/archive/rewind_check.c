@@ -1,4 +1,5 @@
-#include "sim/archive/rewind_check.h"
+/* Rewinds an archive with the production replay, and compares each state with the reference log. */
+#include "sim/archive/archive_client.h"
 
 #include "sim/checks/reference_log.h"
 #include "sim/clients/client_kinds.h"

@@ -1,4 +1,9 @@
-#include "sim/checks/catch_up.h"
+/*
+ * Checks that a lagging member can catch up. While the member receives a snapshot, the leader must
+ * retain the log after that snapshot. While it receives the log, the leader must retain the entries
+ * after its match index. Otherwise the member would need one snapshot after another.
+ */
+#include "sim/checks/server_checks.h"
 
 #include "base/amounts.h"
 #include "sim/cluster.h"

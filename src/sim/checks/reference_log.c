@@ -8,7 +8,7 @@
 #include "sim/clients/workload.h"
 #include "sim/cluster.h"
 #include "sim/faults/crash_faults.h"
-#include "sim/model/model_uploads.h"
+#include "sim/model/model_parts.h"
 #include "store/kv/kv.h"
 #include "store/records/backups.h"
 #include "wire/peer_frames/membership.h"

@@ -2,10 +2,8 @@
 
 #include "base/memory.h"
 #include "raft/membership.h"
-#include "sim/checks/catch_up.h"
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
-#include "sim/checks/witness.h"
 #include "sim/cluster.h"
 #include "sim/faults/crash_faults.h"
 #include "sim/internals.h"

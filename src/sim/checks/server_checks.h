@@ -22,9 +22,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct kvapp_node;
+struct record;
 struct server;
 struct simulation;
-struct record;
 
 /* The state of a server after its last turn. While the server is down, this is what its disk must
  * still have at the next start. */
@@ -68,15 +69,32 @@ void server_checks_after_recovery(struct simulation *simulation, struct server *
 /* Called after each turn of a server. */
 void server_checks_after_turn(struct simulation *simulation, struct server *server);
 
-/* durability.c: compares the log that a server has recovered with `before`, its view before the
+/* ---- durability.c ---- */
+
+/* Compares the log that a server has recovered with `before`, its view before the
  * restart. */
 void durability_after_recovery(struct simulation *simulation, struct server *server,
                                const struct view *before, uint64_t term, uint64_t voted_for);
-/* durability.c: after each turn, checks that a repaired server has all committed entries that it
+/* After each turn, checks that a repaired server has all committed entries that it
  * had lost. */
 void durability_after_turn(struct simulation *simulation, struct server *server);
-/* durability.c: checks that a quorum has a newly committed entry on disk. */
+/* Checks that a quorum has a newly committed entry on disk. */
 void durability_check_commit(struct simulation *simulation, const struct record *record,
                              const struct server *by);
+
+/* ---- catch_up.c ---- */
+
+/* Called after each turn of a server. */
+void catch_up_check(struct simulation *simulation, struct server *server);
+
+/* ---- witness.c ---- */
+
+/* Called for each entry that any server appends to its log. */
+void witness_check_entry(struct simulation *simulation, const struct server *server,
+                         const struct record *record);
+/* Called after each turn of any server. */
+void witness_check_turn(struct simulation *simulation, struct server *server);
+/* Whether a witness has the leader's whole log, and has compacted its own as far as it should. */
+bool witness_has_caught_up(const struct kvapp_node *witness, const struct kvapp_node *leader);
 
 #endif

@@ -1,4 +1,13 @@
-#include "sim/checks/witness.h"
+/*
+ * The invariants of a witness, in addition to those of every server (checks/server_checks.h):
+ *
+ *   - It applies nothing. The clients' checks would notice a reply from its empty state.
+ *   - As leader it logs only no-ops and memberships. checks/liveness.c checks that it hands over.
+ *   - A data member took each of its snapshots, and the newest one reaches up to its log.
+ *   - Correct data members never open a dispute (cluster/state_machine/dispute.h).
+ *   - Its log is bounded once the faults have ended.
+ */
+#include "sim/checks/server_checks.h"
 
 #include "base/amounts.h"
 #include "sim/checks/reference_log.h"

@@ -50,10 +50,6 @@ bool sim_run_all(const struct sim_plan *plan, struct sim_totals *ret_totals,
 /* Executes one run in a child process, so that a failed assertion is reported as a failed run. */
 void sim_run_apart(const struct simulation_options *options, struct simulation_result *ret_result);
 
-/* Finds the fewest faults and the shortest duration with which the run still fails
- * (sim_shrink.c). */
-void sim_shrink(struct simulation_options *options, struct simulation_result *result);
-
 /* sim_report.c */
 double sim_clock(void);
 /* Rewrites one line of a terminal. A file gets a line if a minute has begun since the last call. */

@@ -33,7 +33,6 @@ struct slot {
 struct actor {
     struct workload *workload;
     size_t number;
-    char name[16];
     struct sim_host *host;
     struct io *io;
     struct kvapp_client *client; /* NULL while the client is down */
@@ -399,11 +398,6 @@ bool workload_put(struct workload *workload, size_t value_size)
     return slot != NULL;
 }
 
-struct sim_host *workload_put_host(const struct workload *workload)
-{
-    return workload->actors[0]->host;
-}
-
 void workload_probe(struct workload *workload)
 {
     for (size_t i = 0; i < workload->actor_count; i++) {
@@ -420,7 +414,6 @@ static struct actor *make_actor(struct workload *workload, size_t number)
     struct actor *actor = memory_new(1, sizeof *actor);
     actor->workload = workload;
     actor->number = number;
-    (void)snprintf(actor->name, sizeof actor->name, "client %zu", number + 1);
     char address[24];
     (void)snprintf(address, sizeof address, "10.0.1.%zu", number + 1);
     actor->host = sim_host_new(simulation->world, address);

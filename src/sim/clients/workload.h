@@ -130,8 +130,6 @@ const struct operation_note *workload_send_request(struct workload *workload,
  * VALUE_HEADER). Successive calls cycle through the keys. Returns false if that client has no room
  * for another request. */
 bool workload_put(struct workload *workload, size_t value_size);
-/* Returns the machine of the client that workload_put uses. */
-struct sim_host *workload_put_host(const struct workload *workload);
 /* Makes every running client send a request. */
 void workload_probe(struct workload *workload);
 

@@ -14,7 +14,6 @@
 #include "sim/faults/network_faults.h"
 #include "sim/faults/operator.h"
 #include "sim/faults/roles.h"
-#include "sim/faults/rot.h"
 #include "sim/faults/unmounted.h"
 
 #include <stdlib.h>

@@ -37,4 +37,9 @@ bool faults_limited_disk(const struct faults *faults, const struct server *serve
 /* Ends all faults and starts all servers that are down. */
 void faults_heal(struct faults *faults);
 
+/* ---- rot.c ---- */
+
+/* Damages a stored bit in a log file or a snapshot of a running server. */
+void rot_inject(struct simulation *simulation, struct server *server);
+
 #endif

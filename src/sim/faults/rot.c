@@ -1,4 +1,5 @@
-#include "sim/faults/rot.h"
+/* Damage to data that a disk has stored. */
+#include "sim/faults/faults.h"
 
 #include "sim/checks/reference_log.h"
 #include "sim/cluster.h"

@@ -2,9 +2,7 @@
 
 #include "base/limits.h"
 #include "base/memory.h"
-#include "sim/model/model_cache.h"
-#include "sim/model/model_sessions.h"
-#include "sim/model/model_uploads.h"
+#include "sim/model/model_parts.h"
 #include "store/encoding/command_iterator.h"
 
 #include <stdio.h>

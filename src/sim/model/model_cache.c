@@ -1,4 +1,5 @@
-#include "sim/model/model_cache.h"
+/* The correct behaviour of KV.CONFIG and KV.EVICT, written from their descriptions. */
+#include "sim/model/model_parts.h"
 
 #include "store/commands/call.h"
 #include "store/encoding/reply_value.h"

@@ -1,4 +1,7 @@
-#include "sim/model/model_sessions.h"
+/*
+ * The sessions of the model (model.h), with the replies that they keep.
+ */
+#include "sim/model/model_parts.h"
 
 #include "base/memory.h"
 

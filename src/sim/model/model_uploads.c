@@ -1,4 +1,6 @@
-#include "sim/model/model_uploads.h"
+/* The part of the model that knows uploads, written from the description in
+ * store/large_values/uploads.h. */
+#include "sim/model/model_parts.h"
 
 #include "base/memory.h"
 #include "store/encoding/command_iterator.h"

@@ -7,7 +7,7 @@
 #include "sim/clients/client_kinds.h"
 
 #include "sim/checks/reference_log.h"
-#include "sim/model/model_uploads.h"
+#include "sim/model/model_parts.h"
 #include "sim/redis/common.h"
 #include "sim/redis/replies.h"
 #include "store/commands/call.h"

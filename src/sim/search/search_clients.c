@@ -20,7 +20,7 @@
 #include "sim/cluster.h"
 #include "sim/redis/replies.h"
 #include "sim/search/queries.h"
-#include "sim/search/writes.h"
+#include "sim/search/shelf.h"
 #include "store/kv/kv.h"
 
 #include <inttypes.h>

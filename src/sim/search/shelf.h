@@ -7,6 +7,7 @@
 #define SIM_SEARCH_SHELF_H
 
 #include "base/bytes.h"
+#include "sim/run.h"
 
 struct kv;
 
@@ -55,5 +56,17 @@ void shelf_scan(struct shelf *shelf, struct kv *reference);
 
 /* Whether the text contains the word. */
 bool shelf_mentions(struct slice text, const char *word);
+
+/* ---- writes.c: each function appends words with buf_put_sized ---- */
+
+/* `shelf` is a recent state, which makes most writes succeed. */
+void shelf_put_write(struct simulation *simulation, const struct shelf *shelf, struct buf *words);
+
+/* Appends the words of a text, which are separated by spaces. */
+__attribute__((format(printf, 2, 3))) void shelf_put_words(struct buf *words, const char *format,
+                                                           ...);
+
+/* Appends the vector (coordinate, 1) as one word. */
+void shelf_put_vector(struct buf *words, int coordinate);
 
 #endif

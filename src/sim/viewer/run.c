@@ -85,7 +85,7 @@ static void on_turn(struct simulation_watcher *watcher, struct simulation *simul
 static void calm_down(struct simulation *simulation)
 {
     struct cluster *cluster = simulation->cluster;
-    struct sim_host *client = workload_put_host(simulation->workload);
+    struct sim_host *client = workload_host(simulation->workload, 0);
     cluster->timing.heartbeat_ms = HEARTBEAT_MS;
     cluster->timing.election_min_ms = ELECTION_MS_MIN;
     cluster->timing.election_max_ms = ELECTION_MS_MAX;

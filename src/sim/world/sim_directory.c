@@ -1,4 +1,5 @@
-#include "sim/world/sim_directory.h"
+/* The names of one simulated directory, sorted. Each name has a reference to its inode. */
+#include "sim/world/sim_disk.h"
 
 #include "base/assert.h"
 #include "base/memory.h"

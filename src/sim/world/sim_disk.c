@@ -13,7 +13,6 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "sim/world/sim_directory.h"
 
 #include <errno.h>
 #include <stdio.h>

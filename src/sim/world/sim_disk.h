@@ -91,4 +91,17 @@ void sim_disk_copy_at_rest(const struct sim_disk *disk, struct sim_disk *ret_cop
 typedef bool (*sim_visit_fn)(void *context, const char *path, struct sim_inode *inode);
 void sim_disk_visit(struct sim_disk *disk, sim_visit_fn visit, void *context);
 
+/* ---- sim_directory.c ---- */
+
+/* Returns the inode with this name, or NULL. */
+struct sim_inode *sim_directory_find(const struct sim_directory *names, const char *text);
+/* Adds or replaces a name. */
+void sim_directory_set(struct sim_directory *names, const char *text, struct sim_inode *inode);
+/* Removes the name if it belongs to this inode. */
+void sim_directory_remove(struct sim_directory *names, const char *text,
+                          const struct sim_inode *inode);
+void sim_directory_done(struct sim_directory *names);
+/* Copies the names, not the inodes. *ret_copy must be empty. */
+void sim_directory_copy(const struct sim_directory *names, struct sim_directory *ret_copy);
+
 #endif
