@@ -48,7 +48,7 @@ sim_sources = files(
     'cli/sim_jobs.c',
     'cli/sim_report.c',
     'clients/client_groups.c',
-    'clients/redis_link.c',
+    'clients/tcp_link.c',
     'clients/workload.c',
     'clients/workload_notes.c',
     'faults/clocks.c',

@@ -4,7 +4,7 @@
 #include "sim/checks/liveness.h"
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
-#include "sim/clients/redis_link.h"
+#include "sim/clients/tcp_link.h"
 #include "sim/clients/workload.h"
 #include "sim/faults/crash_faults.h"
 #include "sim/faults/faults.h"

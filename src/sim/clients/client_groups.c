@@ -40,7 +40,7 @@ static void begin(struct client_group *group)
         return;
     }
     for (size_t i = 0; i < group->link_count; i++) {
-        redis_link_start(group->links[i]);
+        tcp_link_start(group->links[i]);
     }
 }
 
@@ -89,10 +89,10 @@ void clients_free(struct simulation *simulation)
     workload->quiet = true;
     /* A client that dies may still use the other links of its group. */
     for (size_t i = 0; i < workload->link_count; i++) {
-        redis_link_die(workload->links[i]);
+        tcp_link_die(workload->links[i]);
     }
     for (size_t i = 0; i < workload->link_count; i++) {
-        redis_link_done(workload->links[i]);
+        tcp_link_done(workload->links[i]);
     }
     EACH_GROUP (group, simulation) {
         if (group->kind->done != NULL) {

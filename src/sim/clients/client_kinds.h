@@ -7,7 +7,7 @@
 #ifndef SIM_CLIENTS_CLIENT_KINDS_H
 #define SIM_CLIENTS_CLIENT_KINDS_H
 
-#include "sim/clients/redis_link.h"
+#include "sim/clients/tcp_link.h"
 #include "sim/clients/workload.h"
 
 struct kv;
@@ -26,8 +26,8 @@ struct client_group {
     struct simulation *simulation;
     const struct kind_row *row; /* NULL after the last group */
     const struct client_kind *kind;
-    void *state;               /* NULL if the run has no such clients */
-    struct redis_link **links; /* a part of the workload's links */
+    void *state;             /* NULL if the run has no such clients */
+    struct tcp_link **links; /* a part of the workload's links */
     size_t link_count;
     bool has_begun;
 };
@@ -48,9 +48,9 @@ struct client_kind {
     unsigned traits;
     /* Whether the run may have this kind; checked in addition to the conditions in the table. */
     bool (*may_run)(const struct simulation *simulation);
-    /* Initializes the state, and adds the links with redis_link_init. */
+    /* Initializes the state, and adds the links with tcp_link_init. */
     void (*init)(struct client_group *group);
-    /* Replaces the default, which is redis_link_start for each link. */
+    /* Replaces the default, which is tcp_link_start for each link. */
     void (*begin)(void *state);
     /* With CLIENTS_EXCLUSIVE: runs the time with faults, which it may end before `until_us`. */
     void (*run)(void *state, uint64_t until_us);

@@ -5,7 +5,7 @@
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
 #include "sim/clients/client_kinds.h"
-#include "sim/clients/redis_link.h"
+#include "sim/clients/tcp_link.h"
 #include "sim/cluster.h"
 #include "store/encoding/command_row.h"
 
@@ -264,9 +264,9 @@ void workload_crash(struct workload *workload, size_t number)
             restart = &actor->next;
         }
     } else {
-        struct redis_link *link = workload->links[number - workload->actor_count];
+        struct tcp_link *link = workload->links[number - workload->actor_count];
         if (link->state != LINK_DOWN) {
-            redis_link_die(link);
+            tcp_link_die(link);
             restart = &link->next;
         }
     }
@@ -302,7 +302,7 @@ void workload_turn(struct workload *workload, const struct sim_host *host)
     /* The hosts were made in this order: servers, actors, links. */
     size_t number = sim_host_number(host) - SERVERS_MAX;
     if (number >= workload->actor_count) {
-        redis_link_turn(workload->links[number - workload->actor_count]);
+        tcp_link_turn(workload->links[number - workload->actor_count]);
         return;
     }
     struct actor *actor = workload->actors[number];

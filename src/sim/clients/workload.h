@@ -74,12 +74,12 @@ struct operation_note {
 };
 
 struct actor;
-struct redis_link;
+struct tcp_link;
 struct workload {
     struct simulation *simulation;
     size_t actor_count;
     struct actor *actors[ACTORS_MAX];
-    struct redis_link *links[LINKS_MAX]; /* the processes of all clients but the actors */
+    struct tcp_link *links[LINKS_MAX]; /* the processes of all clients but the actors */
     size_t link_count;
     size_t history_link_count; /* The requests of the first links are in the history, too. */
     uint64_t link_timeout_us;  /* the longest timeout of those links */

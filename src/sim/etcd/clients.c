@@ -175,7 +175,7 @@ static void say_farewell(struct etcd_client *client)
     }
 }
 
-static void next(struct redis_link *link)
+static void next(struct tcp_link *link)
 {
     struct etcd_client *client = CONTAINER_OF(link, struct etcd_client, link.link);
     struct simulation *simulation = link->simulation;
@@ -187,11 +187,11 @@ static void next(struct redis_link *link)
     sim_world_schedule_in(simulation->world, &link->next,
                           simulation_draw(simulation, 0, PAUSE_US_MAX));
     if (simulation->healed) {
-        redis_link_heal(link, true);
+        tcp_link_heal(link, true);
     }
     if ((oldest_us != UINT64_MAX && sim_world_now(simulation->world) > oldest_us + PATIENCE_US) ||
         (!is_quiet && simulation_chance(simulation, MOVE_PERCENT))) {
-        redis_link_close(link);
+        tcp_link_close(link);
     }
     if (link->must_close) {
         return;

@@ -6,7 +6,7 @@
 
 enum { PREFIX_SIZE = 5 }; /* of a message: a zero, and its size, big-endian */
 
-static struct grpc_link *link_of(struct redis_link *link)
+static struct grpc_link *link_of(struct tcp_link *link)
 {
     return CONTAINER_OF(link, struct grpc_link, link);
 }
@@ -120,20 +120,20 @@ static int on_invalid_frame(nghttp2_session *session, const nghttp2_frame *frame
     return 0;
 }
 
-static size_t on_received(struct redis_link *below, struct slice bytes)
+static size_t on_received(struct tcp_link *below, struct slice bytes)
 {
     struct grpc_link *link = link_of(below);
     const ssize_t taken = nghttp2_session_mem_recv(link->session, bytes.data, bytes.size);
     take_output(link);
     if (taken < 0 || nghttp2_session_check_request_allowed(link->session) == 0) {
-        redis_link_close(below);
+        tcp_link_close(below);
     }
     return bytes.size;
 }
 
 /* ---- life ---- */
 
-static void on_lost(struct redis_link *below)
+static void on_lost(struct tcp_link *below)
 {
     struct grpc_link *link = link_of(below);
     nghttp2_session_del(link->session);
@@ -194,9 +194,8 @@ void grpc_call_start(struct grpc_link *link, struct grpc_call *call, const char 
     CHECK(call->stream > 0);
 }
 
-void grpc_link_init(struct grpc_link *link, struct client_group *group,
-                    redis_link_event_fn *on_next)
+void grpc_link_init(struct grpc_link *link, struct client_group *group, tcp_link_event_fn *on_next)
 {
-    redis_link_init(&link->link, group, on_next, on_received, on_lost);
+    tcp_link_init(&link->link, group, on_next, on_received, on_lost);
     list_init(&link->calls);
 }

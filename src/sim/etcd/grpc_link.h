@@ -1,12 +1,12 @@
 /*
  * A simulated process that makes gRPC calls over one connection, using nghttp2's client. The bytes
- * go through a redis_link, which connects to any server when there is something to send.
+ * go through a tcp_link, which connects to any server when there is something to send.
  */
 #ifndef SIM_ETCD_GRPC_LINK_H
 #define SIM_ETCD_GRPC_LINK_H
 
 #include "base/list.h"
-#include "sim/clients/redis_link.h"
+#include "sim/clients/tcp_link.h"
 
 struct nghttp2_session;
 
@@ -30,14 +30,13 @@ struct grpc_call {
 };
 
 struct grpc_link {
-    struct redis_link link;
+    struct tcp_link link;
     struct nghttp2_session *session; /* NULL: the next call begins one, on a new connection */
     struct list calls;
 };
 
-/* Like redis_link_init. */
-void grpc_link_init(struct grpc_link *link, struct client_group *group,
-                    redis_link_event_fn *on_next);
+/* Like tcp_link_init. */
+void grpc_link_init(struct grpc_link *link, struct client_group *group, tcp_link_event_fn *on_next);
 
 /* Starts a call that is not open. */
 void grpc_call_start(struct grpc_link *link, struct grpc_call *call, const char *path);

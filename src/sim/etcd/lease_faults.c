@@ -51,14 +51,14 @@ static void end_stall(struct lease_faults *faults, struct server *leader)
     }
 }
 
-static void next_stall_tick(struct redis_link *link)
+static void next_stall_tick(struct tcp_link *link)
 {
     struct lease_faults *faults = CONTAINER_OF(link, struct lease_faults, scripts);
     struct simulation *simulation = link->simulation;
     struct server *leader = cluster_leader(simulation->cluster);
     const uint64_t now_us = sim_world_now(simulation->world);
     if (faults->has_transfers || simulation->healed) {
-        redis_link_close(link);
+        tcp_link_close(link);
         return;
     }
     sim_world_schedule_in(simulation->world, &link->next, 1000 * TICK_MS);
@@ -75,22 +75,22 @@ static void next_stall_tick(struct redis_link *link)
             begin_stall(faults, leader);
         }
     } else if (now_us + 1000 * TICK_MS >= faults->stall_end_us) {
-        redis_link_close(link);
+        tcp_link_close(link);
         end_stall(faults, leader);
     } else if (now_us >= faults->script_us && !link->must_close) {
         /* It waits until the log is applied, and all later writes wait for it. */
         faults->script_us = UINT64_MAX;
-        redis_link_send(link, slice_of_string("EVAL_RO \"return 1\" 0\r\n"));
+        tcp_link_send(link, slice_of_string("EVAL_RO \"return 1\" 0\r\n"));
     }
 }
 
-static size_t on_script_reply(struct redis_link *link, struct slice bytes)
+static size_t on_script_reply(struct tcp_link *link, struct slice bytes)
 {
     (void)link;
     return bytes.size;
 }
 
-static void on_script_lost(struct redis_link *link)
+static void on_script_lost(struct tcp_link *link)
 {
     (void)link;
 }
@@ -109,12 +109,12 @@ static void on_transfer_end(struct grpc_call *call)
     service_note_transfer(faults->transfers.link.simulation->service);
 }
 
-static void next_transfer(struct redis_link *link)
+static void next_transfer(struct tcp_link *link)
 {
     struct lease_faults *faults = CONTAINER_OF(link, struct lease_faults, transfers.link);
     struct simulation *simulation = link->simulation;
     if (!faults->has_transfers || simulation->healed) {
-        redis_link_close(link);
+        tcp_link_close(link);
         return;
     }
     sim_world_schedule_in(simulation->world, &link->next,
@@ -123,7 +123,7 @@ static void next_transfer(struct redis_link *link)
         &simulation->cluster
              ->servers[simulation_draw(simulation, 0, simulation->cluster->count - 1)];
     if (faults->transfer.is_open) {
-        redis_link_close(link);
+        tcp_link_close(link);
     } else if (!link->must_close && target->node != NULL &&
                faults_may_inject(simulation, FAULT_TRANSFER)) {
         struct buf request = {0};
@@ -141,6 +141,6 @@ void lease_faults_init(struct lease_faults *faults, struct client_group *group)
     faults->has_transfers = simulation_chance(group->simulation, 40);
     faults->transfer =
         (struct grpc_call){.on_message = on_transfer_response, .on_end = on_transfer_end};
-    redis_link_init(&faults->scripts, group, next_stall_tick, on_script_reply, on_script_lost);
+    tcp_link_init(&faults->scripts, group, next_stall_tick, on_script_reply, on_script_lost);
     grpc_link_init(&faults->transfers, group, next_transfer);
 }

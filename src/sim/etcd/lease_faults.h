@@ -11,10 +11,10 @@
 #include "sim/etcd/grpc_link.h"
 
 struct lease_faults {
-    struct redis_link scripts; /* Its ticks begin and end the stalls. */
-    uint64_t stall_end_us;     /* 0: the disks are not stalled */
-    uint64_t script_us;        /* when to send the script; UINT64_MAX: never */
-    uint64_t rest_us;          /* No stall begins before this time. */
+    struct tcp_link scripts; /* Its ticks begin and end the stalls. */
+    uint64_t stall_end_us;   /* 0: the disks are not stalled */
+    uint64_t script_us;      /* when to send the script; UINT64_MAX: never */
+    uint64_t rest_us;        /* No stall begins before this time. */
 
     struct grpc_link transfers;
     struct grpc_call transfer;

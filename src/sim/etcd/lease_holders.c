@@ -281,7 +281,7 @@ static void grant(struct holder *holder)
     send_request(holder, API_GRANT);
 }
 
-static void next(struct redis_link *link)
+static void next(struct tcp_link *link)
 {
     struct holder *holder = CONTAINER_OF(link, struct holder, link.link);
     struct simulation *simulation = link->simulation;
@@ -289,10 +289,10 @@ static void next(struct redis_link *link)
     sim_world_schedule_in(simulation->world, &link->next, TICK_US);
     check_bound(holder);
     if (simulation->healed) {
-        redis_link_heal(link, true);
+        tcp_link_heal(link, true);
     }
     if (holder->call.is_open && now_us(holder) > holder->next_us + 2 * holder->ttl_us) {
-        redis_link_close(link);
+        tcp_link_close(link);
     }
     if (link->must_close || holder->call.is_open) {
         return;

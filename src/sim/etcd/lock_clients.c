@@ -90,7 +90,7 @@ struct lock_client {
 struct lock_clients {
     struct simulation *simulation;
     struct lock_client all[CLIENTS];
-    struct redis_link creator;
+    struct tcp_link creator;
     enum action setup;  /* the stranger's next change; PEEK: auth is enabled */
     uint32_t closed_at; /* a bit for each server that has refused the stranger */
     int64_t lease_count;
@@ -204,30 +204,30 @@ static void end_stranger_call(struct lock_client *client)
 
 /* ---- the administrator ---- */
 
-static void create_administrator(struct redis_link *link)
+static void create_administrator(struct tcp_link *link)
 {
     if (!link->simulation->workload->quiet) {
-        redis_link_ask_line(link, PATIENCE_US, "ACL SETUSER %s on >%s ~* &* +@all", administrator,
-                            administrator);
+        tcp_link_ask_line(link, PATIENCE_US, "ACL SETUSER %s on >%s ~* &* +@all", administrator,
+                          administrator);
     }
 }
 
-static size_t on_created(struct redis_link *link, struct slice bytes)
+static size_t on_created(struct tcp_link *link, struct slice bytes)
 {
     struct redis_reply reply;
     const size_t size = redis_replies_decode(bytes, &reply, 1);
     if (size > 0 && link->is_asking) {
         link->simulation->workload->administrator = reply.kind == '+' ? administrator : NULL;
-        redis_link_end_round(link);
-        redis_link_close(link);
+        tcp_link_end_round(link);
+        tcp_link_close(link);
     }
     return size;
 }
 
-static void on_creator_lost(struct redis_link *link)
+static void on_creator_lost(struct tcp_link *link)
 {
     if (link->simulation->workload->administrator == NULL) {
-        redis_link_rest(link);
+        tcp_link_rest(link);
     }
 }
 
@@ -367,7 +367,7 @@ static void start_call(struct lock_client *client)
     buf_done(&request);
 }
 
-static void next(struct redis_link *link)
+static void next(struct tcp_link *link)
 {
     struct lock_client *client = CONTAINER_OF(link, struct lock_client, link.link);
     struct simulation *simulation = link->simulation;
@@ -379,11 +379,11 @@ static void next(struct redis_link *link)
     sim_world_schedule_in(simulation->world, &link->next,
                           simulation_draw(simulation, 0, PAUSE_US_MAX));
     if (simulation->healed) {
-        redis_link_heal(link, true);
+        tcp_link_heal(link, true);
     }
     if (client->call.is_open ? sim_world_now(simulation->world) > client->began_us + PATIENCE_US
                              : !is_quiet && simulation_chance(simulation, is_stranger ? 40 : 5)) {
-        redis_link_close(link);
+        tcp_link_close(link);
     }
     if (!link->must_close && !client->call.is_open) {
         start_call(client);
@@ -422,7 +422,7 @@ static void init(struct client_group *group)
         client->call = (struct grpc_call){.on_message = on_response, .on_end = on_end};
         grpc_link_init(&client->link, group, next);
     }
-    redis_link_init(&clients->creator, group, create_administrator, on_created, on_creator_lost);
+    tcp_link_init(&clients->creator, group, create_administrator, on_created, on_creator_lost);
 }
 
 static void done(void *state)

@@ -3,7 +3,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "sim/archive/archive_client.h"
-#include "sim/clients/redis_link.h"
+#include "sim/clients/tcp_link.h"
 #include "sim/clients/workload.h"
 #include "sim/cluster.h"
 #include "sim/faults/operator.h"
@@ -34,7 +34,7 @@ struct network_faults {
     struct sim_host *hosts[HOSTS_MAX]; /* servers, then clients */
     size_t server_count;               /* the number of servers at the last fault */
     size_t count;
-    size_t first_redis_client; /* the first Redis client's place in `hosts`; its bytes are never
+    size_t first_link; /* the first TCP link's place in `hosts`; its bytes are never
                                   corrupted, since Redis's protocol has no checksums */
     struct sim_link healthy;
     /* ends the partition, or isolates the flapping server or connects it again */
@@ -254,7 +254,7 @@ static void set_link(struct network_faults *faults, size_t from, size_t to,
                      const struct sim_link *wanted)
 {
     struct sim_link link = *wanted;
-    bool is_checked = from < faults->first_redis_client && to < faults->first_redis_client;
+    bool is_checked = from < faults->first_link && to < faults->first_link;
     link.corrupt_ppm = is_checked ? link.corrupt_ppm : 0;
     link.blocked = sim_link_get(faults->hosts[from], faults->hosts[to])->blocked;
     sim_link_set(faults->hosts[from], faults->hosts[to], &link);
@@ -396,7 +396,7 @@ struct network_faults *network_faults_new(struct simulation *simulation)
     if (simulation->archiver != NULL) {
         faults->hosts[faults->count++] = archive_client_host(simulation->archiver);
     }
-    faults->first_redis_client = faults->count;
+    faults->first_link = faults->count;
     for (size_t i = 0; i < simulation->workload->link_count; i++) {
         faults->hosts[faults->count++] = simulation->workload->links[i]->host;
     }

@@ -35,7 +35,7 @@ static const char *const policies[] = {
 };
 
 struct cache_client {
-    struct redis_link link;
+    struct tcp_link link;
     uint64_t room; /* the bytes of state that a machine can hold */
     bool has_policy;
     bool is_checking; /* The faults are over, and nobody else writes. */
@@ -75,7 +75,7 @@ static void put_set(struct cache_client *client, struct buf *out)
     buf_done(&value);
 }
 
-static void next(struct redis_link *link)
+static void next(struct tcp_link *link)
 {
     struct cache_client *client = link->clients;
     struct simulation *simulation = link->simulation;
@@ -84,7 +84,7 @@ static void next(struct redis_link *link)
         return;
     }
     if (link->state == LINK_DOWN) {
-        redis_link_boot(link);
+        tcp_link_boot(link);
     }
     struct buf text = {0};
     client->requests_left--;
@@ -101,21 +101,21 @@ static void next(struct redis_link *link)
         put_set(client, &text);
     }
     buf_print(&text, "GET %s\r\n", client->read);
-    redis_link_ask(link, buf_slice(&text), PATIENCE_US);
+    tcp_link_ask(link, buf_slice(&text), PATIENCE_US);
     buf_done(&text);
 }
 
 /* ---- replies ---- */
 
-static void end_requests(struct redis_link *link)
+static void end_requests(struct tcp_link *link)
 {
     struct cache_client *client = link->clients;
-    redis_link_end_round(link);
+    tcp_link_end_round(link);
     sim_world_cancel(link->simulation->world, &link->next);
     if (client->is_checking) {
         sim_world_schedule_in(link->simulation->world, &link->next, 0);
     } else {
-        redis_link_pause(link);
+        tcp_link_pause(link);
     }
 }
 
@@ -141,7 +141,7 @@ static uint64_t count_evictable(const struct cache_client *client)
            kv_database_counts(kv, CACHE_FIRST_DATABASE + 1).expiring;
 }
 
-static size_t on_received(struct redis_link *link, struct slice bytes)
+static size_t on_received(struct tcp_link *link, struct slice bytes)
 {
     struct cache_client *client = link->clients;
     struct redis_reply replies[REPLIES];
@@ -232,14 +232,14 @@ static void init(struct client_group *group)
     struct cache_client *client = group->state;
     client->room = memory_faults_cache_room(group->simulation->memory);
     client->requests_left = REQUESTS_MAX;
-    redis_link_init(&client->link, group, next, on_received, end_requests);
+    tcp_link_init(&client->link, group, next, on_received, end_requests);
 }
 
 /* The process boots before its first request. */
 static void begin(void *state)
 {
     struct cache_client *client = state;
-    redis_link_pause(&client->link);
+    tcp_link_pause(&client->link);
 }
 
 const struct client_kind cache_kind = {

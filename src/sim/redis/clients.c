@@ -21,7 +21,7 @@ enum {
 };
 
 struct redis_client {
-    struct redis_link link;
+    struct tcp_link link;
     struct redis_pipeline *pipeline; /* the pipeline that waits for replies, or NULL */
     struct sim_event resume;         /* sends the requests after WATCH */
     uint64_t timeout_us;
@@ -42,7 +42,7 @@ struct redis_clients {
 
 static void end_pipeline(struct redis_client *client)
 {
-    struct redis_link *link = &client->link;
+    struct tcp_link *link = &client->link;
     struct simulation *simulation = link->simulation;
     const struct redis_pipeline *pipeline = client->pipeline;
 
@@ -59,10 +59,10 @@ static void end_pipeline(struct redis_client *client)
         link->must_close = true;
     }
     client->pipeline = NULL;
-    redis_link_rest(link);
+    tcp_link_rest(link);
 }
 
-static void on_lost(struct redis_link *link)
+static void on_lost(struct tcp_link *link)
 {
     struct redis_client *client = CONTAINER_OF(link, struct redis_client, link);
     if (client->pipeline != NULL) {
@@ -74,7 +74,7 @@ static void on_lost(struct redis_link *link)
 
 /* ---- the connection ---- */
 
-static size_t on_received(struct redis_link *link, struct slice bytes)
+static size_t on_received(struct tcp_link *link, struct slice bytes)
 {
     struct redis_client *client = CONTAINER_OF(link, struct redis_client, link);
     struct simulation *simulation = link->simulation;
@@ -118,15 +118,15 @@ static void send_next(struct redis_client *client)
     sim_world_schedule_in(simulation->world, &client->link.timeout, client->timeout_us);
     client->link.sent_size = 0;
     client->sent_us = sim_world_now(simulation->world);
-    redis_link_send(&client->link,
-                    slice_of(client->pipeline->request.data, client->pipeline->first_size));
+    tcp_link_send(&client->link,
+                  slice_of(client->pipeline->request.data, client->pipeline->first_size));
 }
 
-static void next(struct redis_link *link)
+static void next(struct tcp_link *link)
 {
     struct redis_client *client = CONTAINER_OF(link, struct redis_client, link);
     if (client->link.state == LINK_DOWN) {
-        redis_link_boot(&client->link);
+        tcp_link_boot(&client->link);
     }
     if (!client->link.simulation->workload->quiet) {
         send_next(client);
@@ -139,18 +139,18 @@ static void on_resume(struct sim_event *event)
     const struct buf *request = &client->pipeline->request;
     const size_t sent = client->pipeline->first_size;
     client->sent_us = sim_world_now(client->link.simulation->world);
-    redis_link_send(&client->link, slice_of(request->data + sent, request->size - sent));
+    tcp_link_send(&client->link, slice_of(request->data + sent, request->size - sent));
 }
 
 static void heal(void *state)
 {
     struct redis_clients *clients = state;
     for (size_t i = 0; i < clients->count; i++) {
-        struct redis_link *link = &clients->clients[i].link;
+        struct tcp_link *link = &clients->clients[i].link;
         if (link->state == LINK_DOWN) {
-            redis_link_start(link);
+            tcp_link_start(link);
         } else {
-            redis_link_close(link);
+            tcp_link_close(link);
         }
     }
 }
@@ -196,7 +196,7 @@ static void init(struct client_group *group)
     workload->history_link_count = clients->count;
     for (size_t i = 0; i < clients->count; i++) {
         struct redis_client *client = &clients->clients[i];
-        redis_link_init(&client->link, group, next, on_received, on_lost);
+        tcp_link_init(&client->link, group, next, on_received, on_lost);
         client->resume.run = on_resume;
         client->timeout_us = 1000 * simulation_draw_wide(simulation, 300, 8000);
         workload->link_timeout_us = larger(workload->link_timeout_us, client->timeout_us);

@@ -19,7 +19,7 @@ bool unmodelled_command(const struct command *command, uint8_t database)
            operation_has(first.operation, CHANGES_UPLOAD | RUNS_UPLOAD);
 }
 
-bool redis_link_use_parts(struct redis_link *link, const struct redis_reply *id, size_t part_size)
+bool redis_use_parts(struct tcp_link *link, const struct redis_reply *id, size_t part_size)
 {
     const struct server *server = link->server;
     if (id->kind != ':' || server == NULL || server->starts != link->server_start ||

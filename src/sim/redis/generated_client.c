@@ -38,7 +38,7 @@ static const char script[] =
 enum round { ROUND_SELECT, ROUND_PIPELINE, ROUND_TRANSACTION };
 
 struct generated_client {
-    struct redis_link link;
+    struct tcp_link link;
     struct prng random;
     struct generator generator;
     size_t round_count;
@@ -141,7 +141,7 @@ static void put_round(struct generated_client *client, struct buf *out)
     client->count_max++;
 }
 
-static void next(struct redis_link *link)
+static void next(struct tcp_link *link)
 {
     struct generated_client *client = link->clients;
     struct simulation *simulation = client->link.simulation;
@@ -159,7 +159,7 @@ static void next(struct redis_link *link)
     }
     SIMULATION_TRACE(simulation, "generated client", "sends %zu requests, %zu bytes",
                      client->replies_left, out.size);
-    redis_link_ask(link, buf_slice(&out), PATIENCE_US);
+    tcp_link_ask(link, buf_slice(&out), PATIENCE_US);
     buf_done(&out);
 }
 
@@ -167,14 +167,14 @@ static void end_round(struct generated_client *client)
 {
     struct simulation *simulation = client->link.simulation;
     client->replies_left = 0;
-    redis_link_end_round(&client->link);
+    tcp_link_end_round(&client->link);
     if (!simulation->workload->quiet) {
         sim_world_schedule_in(simulation->world, &client->link.next,
                               simulation_draw(simulation, 0, PAUSE_US_MAX));
     }
 }
 
-static void on_lost(struct redis_link *link)
+static void on_lost(struct tcp_link *link)
 {
     struct generated_client *client = link->clients;
     client->has_selected = false;
@@ -256,7 +256,7 @@ static void check_transaction(struct generated_client *client, struct slice byte
 /* Returns the size of the first reply, or 0 if it is incomplete. */
 static size_t take_reply(struct generated_client *client, struct slice bytes)
 {
-    struct redis_link *link = &client->link;
+    struct tcp_link *link = &client->link;
     struct redis_reply reply = {0};
     size_t size = 0;
     if (redis_reply_decode_whole(bytes, &reply, &size) == KV_ERR_MALFORMED) {
@@ -282,7 +282,7 @@ static size_t take_reply(struct generated_client *client, struct slice bytes)
     return size;
 }
 
-static size_t on_received(struct redis_link *link, struct slice bytes)
+static size_t on_received(struct tcp_link *link, struct slice bytes)
 {
     struct generated_client *client = link->clients;
     size_t used = 0;
@@ -324,7 +324,7 @@ static void init(struct client_group *group)
     struct generated_client *client = group->state;
     prng_init(&client->random, prng_next(&group->simulation->chance));
     client->generator = (struct generator){.random = &client->random};
-    redis_link_init(&client->link, group, next, on_received, on_lost);
+    tcp_link_init(&client->link, group, next, on_received, on_lost);
 }
 
 const struct client_kind generated_kind = {

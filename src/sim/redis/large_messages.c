@@ -31,8 +31,8 @@ struct sent_message {
 };
 
 struct large_messages {
-    struct redis_link publisher;
-    struct redis_link subscriber;
+    struct tcp_link publisher;
+    struct tcp_link subscriber;
     size_t replies_left;
     uint64_t connection; /* counts the publisher's connections */
     struct sent_message sent[MESSAGES_MAX];
@@ -82,7 +82,7 @@ static void take_message(struct large_messages *clients, struct slice text)
     }
 }
 
-static size_t subscriber_received(struct redis_link *link, struct slice bytes)
+static size_t subscriber_received(struct tcp_link *link, struct slice bytes)
 {
     struct large_messages *clients = link->clients;
     struct redis_reply values[4];
@@ -103,23 +103,23 @@ static size_t subscriber_received(struct redis_link *link, struct slice bytes)
     }
 }
 
-static void subscribe(struct redis_link *link)
+static void subscribe(struct tcp_link *link)
 {
     struct large_messages *clients = link->clients;
     struct simulation *simulation = clients->subscriber.simulation;
     if (link->is_asking || simulation->workload->quiet || clients->sent_count == MESSAGES_MAX) {
         return;
     }
-    redis_link_ask_line(link, simulation_draw(simulation, 1, STAY_US_MAX), "SUBSCRIBE large");
+    tcp_link_ask_line(link, simulation_draw(simulation, 1, STAY_US_MAX), "SUBSCRIBE large");
 }
 
 /* The next subscription may be at another server, and receive some of the same messages. */
-static void subscriber_lost(struct redis_link *link)
+static void subscriber_lost(struct tcp_link *link)
 {
     struct large_messages *clients = link->clients;
     memset(clients->is_received, 0, sizeof clients->is_received);
-    redis_link_end_round(link);
-    redis_link_pause(link);
+    tcp_link_end_round(link);
+    tcp_link_pause(link);
 }
 
 /* ---- the publisher ---- */
@@ -150,7 +150,7 @@ static void use_tiny_parts(const struct cluster *cluster)
     }
 }
 
-static void publish(struct redis_link *link)
+static void publish(struct tcp_link *link)
 {
     struct large_messages *clients = link->clients;
     struct simulation *simulation = clients->publisher.simulation;
@@ -167,11 +167,11 @@ static void publish(struct redis_link *link)
     }
     buf_print(&out, "%s", is_transaction ? "EXEC\r\n" : "");
     clients->replies_left = is_transaction ? BURST + 2 : BURST;
-    redis_link_ask(link, buf_slice(&out), PATIENCE_US);
+    tcp_link_ask(link, buf_slice(&out), PATIENCE_US);
     buf_done(&out);
 }
 
-static size_t publisher_received(struct redis_link *link, struct slice bytes)
+static size_t publisher_received(struct tcp_link *link, struct slice bytes)
 {
     struct large_messages *clients = link->clients;
     struct redis_reply reply;
@@ -184,19 +184,19 @@ static size_t publisher_received(struct redis_link *link, struct slice bytes)
         clients->replies_left--;
     }
     if (used > 0 && clients->replies_left == 0) {
-        redis_link_end_round(link);
-        redis_link_pause(link);
+        tcp_link_end_round(link);
+        tcp_link_pause(link);
     }
     return used;
 }
 
-static void publisher_lost(struct redis_link *link)
+static void publisher_lost(struct tcp_link *link)
 {
     struct large_messages *clients = link->clients;
     clients->replies_left = 0;
     clients->connection++;
-    redis_link_end_round(link);
-    redis_link_pause(link);
+    tcp_link_end_round(link);
+    tcp_link_pause(link);
 }
 
 /* ---- both ---- */
@@ -204,15 +204,15 @@ static void publisher_lost(struct redis_link *link)
 static void init(struct client_group *group)
 {
     struct large_messages *clients = group->state;
-    redis_link_init(&clients->publisher, group, publish, publisher_received, publisher_lost);
-    redis_link_init(&clients->subscriber, group, subscribe, subscriber_received, subscriber_lost);
+    tcp_link_init(&clients->publisher, group, publish, publisher_received, publisher_lost);
+    tcp_link_init(&clients->subscriber, group, subscribe, subscriber_received, subscriber_lost);
 }
 
 static void begin(void *state)
 {
     struct large_messages *clients = state;
-    redis_link_start(&clients->subscriber);
-    redis_link_start(&clients->publisher);
+    tcp_link_start(&clients->subscriber);
+    tcp_link_start(&clients->publisher);
 }
 
 const struct client_kind large_message_kind = {

@@ -32,11 +32,11 @@ struct login_clients {
     struct simulation *simulation;
     struct visited_user users[USERS_MAX];
 
-    struct redis_link administrator;
+    struct tcp_link administrator;
     size_t user;     /* that the administrator works on. No request is ever repeated. */
     bool is_created; /* The user has the old password. */
 
-    struct redis_link visitor;
+    struct tcp_link visitor;
     enum visit_step step;
     size_t visited;
     bool uses_new;
@@ -46,18 +46,18 @@ struct login_clients {
 
 /* ---- the administrator ---- */
 
-static void administrator_next(struct redis_link *link)
+static void administrator_next(struct tcp_link *link)
 {
     struct login_clients *clients = link->clients;
     if (clients->simulation->workload->quiet || clients->user == USERS_MAX) {
         return;
     }
     if (link->must_close) {
-        redis_link_rest(link);
+        tcp_link_rest(link);
         return;
     }
-    redis_link_ask_line(link, PATIENCE_US, "ACL SETUSER visitor%zu %s", clients->user,
-                        clients->is_created ? "resetpass >new" : "on >old ~* +get");
+    tcp_link_ask_line(link, PATIENCE_US, "ACL SETUSER visitor%zu %s", clients->user,
+                      clients->is_created ? "resetpass >new" : "on >old ~* +get");
 }
 
 static void end_change(struct login_clients *clients, bool is_done)
@@ -67,30 +67,30 @@ static void end_change(struct login_clients *clients, bool is_done)
         clients->is_created = is_done && !clients->is_created;
         clients->user += !clients->is_created;
     }
-    redis_link_rest(&clients->administrator);
+    tcp_link_rest(&clients->administrator);
 }
 
-static size_t administrator_received(struct redis_link *link, struct slice bytes)
+static size_t administrator_received(struct tcp_link *link, struct slice bytes)
 {
     struct redis_reply reply;
     const size_t size = redis_replies_decode(bytes, &reply, 1);
     if (size > 0) {
         if (reply.kind != '+') {
-            redis_link_close(link);
+            tcp_link_close(link);
         }
         end_change(link->clients, reply.kind == '+');
     }
     return size;
 }
 
-static void administrator_lost(struct redis_link *link)
+static void administrator_lost(struct tcp_link *link)
 {
     end_change(link->clients, false);
 }
 
 /* ---- the visitor ---- */
 
-static void visitor_next(struct redis_link *link)
+static void visitor_next(struct tcp_link *link)
 {
     struct login_clients *clients = link->clients;
     struct simulation *simulation = clients->simulation;
@@ -100,20 +100,20 @@ static void visitor_next(struct redis_link *link)
         return;
     }
     if (clients->step == VISIT_READ) {
-        redis_link_ask_line(link, PATIENCE_US, "GET visited");
+        tcp_link_ask_line(link, PATIENCE_US, "GET visited");
         return;
     }
     if (age > clients->user || !clients->users[clients->user - age].is_changed ||
         clients->visitor.must_close) {
-        redis_link_rest(&clients->visitor);
+        tcp_link_rest(&clients->visitor);
         return;
     }
     clients->step = VISIT_LOGIN;
     clients->visited = clients->user - age;
     clients->uses_new = simulation_chance(simulation, 90); /* Wrong passwords slow logins down. */
     clients->had_new_at = clients->users[clients->visited].has_new_at;
-    redis_link_ask_line(link, PATIENCE_US, "AUTH visitor%zu %s", clients->visited,
-                        clients->uses_new ? "new" : "old");
+    tcp_link_ask_line(link, PATIENCE_US, "AUTH visitor%zu %s", clients->visited,
+                      clients->uses_new ? "new" : "old");
 }
 
 static void check_login(struct login_clients *clients, const struct redis_reply *reply)
@@ -142,7 +142,7 @@ static void check_login(struct login_clients *clients, const struct redis_reply 
     clients->must_not_read = is_accepted && !clients->uses_new && is_alone;
 }
 
-static size_t visitor_received(struct redis_link *link, struct slice bytes)
+static size_t visitor_received(struct tcp_link *link, struct slice bytes)
 {
     struct login_clients *clients = link->clients;
     struct redis_reply reply;
@@ -161,18 +161,18 @@ static size_t visitor_received(struct redis_link *link, struct slice bytes)
         (clients->step == VISIT_LOGIN || redis_reply_starts_with(&reply, "CLUSTERDOWN"))) {
         clients->step = VISIT_READ;
         sim_world_schedule_in(link->simulation->world, &link->next, VISIT_PAUSE_US_MAX);
-        redis_link_end_round(link);
+        tcp_link_end_round(link);
     } else {
-        redis_link_close(link);
+        tcp_link_close(link);
     }
     return size;
 }
 
-static void visitor_lost(struct redis_link *link)
+static void visitor_lost(struct tcp_link *link)
 {
     struct login_clients *clients = link->clients;
     clients->step = VISIT_NONE;
-    redis_link_rest(link);
+    tcp_link_rest(link);
 }
 
 /* ---- both ---- */
@@ -181,9 +181,9 @@ static void init(struct client_group *group)
 {
     struct login_clients *clients = group->state;
     clients->simulation = group->simulation;
-    redis_link_init(&clients->administrator, group, administrator_next, administrator_received,
-                    administrator_lost);
-    redis_link_init(&clients->visitor, group, visitor_next, visitor_received, visitor_lost);
+    tcp_link_init(&clients->administrator, group, administrator_next, administrator_received,
+                  administrator_lost);
+    tcp_link_init(&clients->visitor, group, visitor_next, visitor_received, visitor_lost);
     clients->administrator.pause_us_max = CHANGE_PAUSE_US_MAX;
     clients->visitor.pause_us_max = VISIT_PAUSE_US_MAX;
 }

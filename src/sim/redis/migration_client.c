@@ -36,7 +36,7 @@ enum {
 
 /* A position is the number of transactions before it. */
 struct migration_client {
-    struct redis_link link;
+    struct tcp_link link;
     uint64_t epoch;    /* 0: the next request is START */
     uint64_t position; /* the highest one that a reply has confirmed */
     /* the current round */
@@ -112,7 +112,7 @@ static void put_transaction(const struct migration_client *client, uint64_t posi
               position + 1, position + 1);
 }
 
-static void next(struct redis_link *link)
+static void next(struct tcp_link *link)
 {
     struct migration_client *client = link->clients;
     struct simulation *simulation = client->link.simulation;
@@ -132,17 +132,17 @@ static void next(struct redis_link *link)
     client->replies_left = client->reply_count;
     client->has_failed = false;
     const bool gives_up = !simulation->healed && simulation_chance(simulation, GIVE_UP_PERCENT);
-    redis_link_ask(link, buf_slice(&out),
-                   gives_up ? simulation_draw_wide(simulation, 100, 10000) : PATIENCE_US);
+    tcp_link_ask(link, buf_slice(&out),
+                 gives_up ? simulation_draw_wide(simulation, 100, 10000) : PATIENCE_US);
     buf_done(&out);
 }
 
-static void end_round(struct redis_link *link)
+static void end_round(struct tcp_link *link)
 {
     struct migration_client *client = link->clients;
     client->replies_left = 0;
-    redis_link_end_round(link);
-    redis_link_pause(link);
+    tcp_link_end_round(link);
+    tcp_link_pause(link);
 }
 
 /* ---- replies ---- */
@@ -169,7 +169,7 @@ static void take_exec(struct migration_client *client, struct slice bytes, uint6
     }
 }
 
-static size_t on_received(struct redis_link *link, struct slice bytes)
+static size_t on_received(struct tcp_link *link, struct slice bytes)
 {
     struct migration_client *client = link->clients;
     struct redis_reply reply;
@@ -188,7 +188,7 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
         }
     }
     if (client->has_failed) {
-        redis_link_close(link); /* Another server may do better. */
+        tcp_link_close(link); /* Another server may do better. */
     } else {
         end_round(link);
     }
@@ -222,7 +222,7 @@ static void init(struct client_group *group)
 {
     struct migration_client *client = group->state;
     group->simulation->workload->quiet = true;
-    redis_link_init(&client->link, group, next, on_received, end_round);
+    tcp_link_init(&client->link, group, next, on_received, end_round);
     client->link.pause_us_max = PAUSE_US_MAX;
 }
 

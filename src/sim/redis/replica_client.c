@@ -33,7 +33,7 @@ struct expected_stream {
 enum replica_step { AWAITS_REPLY, AWAITS_SIZE, SKIPS_FILE, READS_STREAM };
 
 struct replica_client {
-    struct redis_link link;
+    struct tcp_link link;
     struct expected_stream *streams; /* all that have begun; a lagging server may send an old one */
     size_t stream_count;
     size_t stream_capacity;
@@ -97,7 +97,7 @@ static void check_command(struct replica_client *client, struct slice command)
 
 static void take_line(struct replica_client *client, const char *line)
 {
-    struct redis_link *link = &client->link;
+    struct tcp_link *link = &client->link;
     if (line[0] == '$') {
         client->file_left = strtoull(line + 1, NULL, 10);
         client->step = SKIPS_FILE;
@@ -110,7 +110,7 @@ static void take_line(struct replica_client *client, const char *line)
             simulation_reached(link->simulation, REACHED_REPLICA_RESUMED);
         }
     } else if (line[0] != '\0' && strcmp(line, "+OK\r") != 0) { /* Empty lines are keepalives. */
-        redis_link_close(link);
+        tcp_link_close(link);
     }
 }
 
@@ -140,7 +140,7 @@ static size_t take_next(struct replica_client *client, struct slice bytes)
     return size;
 }
 
-static size_t on_received(struct redis_link *link, struct slice bytes)
+static size_t on_received(struct tcp_link *link, struct slice bytes)
 {
     struct replica_client *client = link->clients;
     size_t used = 0;
@@ -150,22 +150,22 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
     return used;
 }
 
-static void next(struct redis_link *link)
+static void next(struct tcp_link *link)
 {
     struct replica_client *client = link->clients;
     struct simulation *simulation = client->link.simulation;
     if (!simulation->healed) {
         client->step = AWAITS_REPLY;
-        redis_link_ask_line(link, simulation_draw(simulation, 1, STAY_US_MAX),
-                            "REPLCONF capa " NEEDS_ALL_CAPABILITY "\r\nPSYNC %s %" PRIu64,
-                            client->id, client->offset + 1);
+        tcp_link_ask_line(link, simulation_draw(simulation, 1, STAY_US_MAX),
+                          "REPLCONF capa " NEEDS_ALL_CAPABILITY "\r\nPSYNC %s %" PRIu64, client->id,
+                          client->offset + 1);
     }
 }
 
-static void on_lost(struct redis_link *link)
+static void on_lost(struct tcp_link *link)
 {
-    redis_link_end_round(link);
-    redis_link_pause(link);
+    tcp_link_end_round(link);
+    tcp_link_pause(link);
 }
 
 /* With crash faults, the reference may lag behind the servers. */
@@ -178,7 +178,7 @@ static void init(struct client_group *group)
 {
     struct replica_client *client = group->state;
     client->id[0] = '?';
-    redis_link_init(&client->link, group, next, on_received, on_lost);
+    tcp_link_init(&client->link, group, next, on_received, on_lost);
     client->link.pause_us_max = PAUSE_US_MAX;
 }
 

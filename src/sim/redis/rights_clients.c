@@ -45,12 +45,12 @@ enum { LAST_STEP = sizeof steps / sizeof steps[0] - 1, REVOKE_STEP = LAST_STEP -
 
 struct rights_clients {
     struct simulation *simulation;
-    struct redis_link links[2];
+    struct tcp_link links[2];
     uint64_t user;
     size_t step;
 };
 
-static struct redis_link *present_link(struct rights_clients *clients)
+static struct tcp_link *present_link(struct rights_clients *clients)
 {
     return &clients->links[steps[clients->step].client];
 }
@@ -74,7 +74,7 @@ static bool begin_lag(struct rights_clients *clients)
 static void go_to(struct rights_clients *clients, size_t step)
 {
     struct simulation *simulation = clients->simulation;
-    redis_link_end_round(present_link(clients));
+    tcp_link_end_round(present_link(clients));
     sim_world_cancel(simulation->world, &present_link(clients)->next);
     clients->user += step == 0;
     clients->step = step;
@@ -82,21 +82,21 @@ static void go_to(struct rights_clients *clients, size_t step)
         const bool lags = step == REVOKE_STEP && begin_lag(clients);
         sim_world_schedule_in(simulation->world, &present_link(clients)->next, lags ? LAG_US : 0);
     } else if (!simulation->workload->quiet && clients->user < USERS_MAX) {
-        redis_link_pause(present_link(clients));
+        tcp_link_pause(present_link(clients));
     }
 }
 
-static void next(struct redis_link *link)
+static void next(struct tcp_link *link)
 {
     struct rights_clients *clients = link->clients;
     if (link->simulation->workload->quiet) {
         return;
     }
     const char *const *texts = steps[clients->step].texts;
-    redis_link_ask_line(link, PATIENCE_US, "%s%" PRIu64 "%s", texts[0], clients->user, texts[1]);
+    tcp_link_ask_line(link, PATIENCE_US, "%s%" PRIu64 "%s", texts[0], clients->user, texts[1]);
 }
 
-static size_t on_received(struct redis_link *link, struct slice bytes)
+static size_t on_received(struct tcp_link *link, struct slice bytes)
 {
     struct rights_clients *clients = link->clients;
     struct redis_reply reply;
@@ -113,20 +113,20 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
         simulation_reached(link->simulation, REACHED_RIGHTS);
     }
     if (reply.kind == '-') {
-        redis_link_close(link); /* The next user may get another server. */
+        tcp_link_close(link); /* The next user may get another server. */
     }
     go_to(clients, reply.kind == '+' && clients->step < LAST_STEP ? clients->step + 1 : 0);
     return size;
 }
 
 /* A new connection of the guest is not that of its user. */
-static void on_lost(struct redis_link *link)
+static void on_lost(struct tcp_link *link)
 {
     struct rights_clients *clients = link->clients;
     if (link != present_link(clients) && present_link(clients)->is_asking) {
         /* The reply to its request must not count for the next user. */
         buf_clear(&present_link(clients)->out);
-        redis_link_close(present_link(clients));
+        tcp_link_close(present_link(clients));
     }
     go_to(clients, 0);
 }
@@ -154,15 +154,15 @@ static void init(struct client_group *group)
 {
     struct rights_clients *clients = group->state;
     clients->simulation = group->simulation;
-    redis_link_init(&clients->links[ADMINISTRATOR], group, next, on_received, on_lost);
-    redis_link_init(&clients->links[GUEST], group, next, on_received, on_lost);
+    tcp_link_init(&clients->links[ADMINISTRATOR], group, next, on_received, on_lost);
+    tcp_link_init(&clients->links[GUEST], group, next, on_received, on_lost);
 }
 
 static void begin(void *state)
 {
     struct rights_clients *clients = state;
-    redis_link_boot(&clients->links[ADMINISTRATOR]);
-    redis_link_boot(&clients->links[GUEST]);
+    tcp_link_boot(&clients->links[ADMINISTRATOR]);
+    tcp_link_boot(&clients->links[GUEST]);
     go_to(clients, 0);
 }
 

@@ -33,7 +33,7 @@ struct publishing {
 };
 
 struct subscription_client {
-    struct redis_link link;
+    struct tcp_link link;
     size_t publishing; /* number of the connection, from 1; 0: a new one begins */
 };
 
@@ -51,9 +51,9 @@ static bool is_ending(const struct subscription_clients *clients)
     return clients->simulation->workload->quiet;
 }
 
-static void plan(struct redis_link *link)
+static void plan(struct tcp_link *link)
 {
-    redis_link_rest(link);
+    tcp_link_rest(link);
     if (is_ending(link->clients)) {
         sim_world_schedule_in(link->simulation->world, &link->next, LAST_PAUSE_US);
     }
@@ -120,7 +120,7 @@ static size_t take_push(struct subscription_clients *clients, struct slice bytes
     return used;
 }
 
-static size_t subscriber_received(struct redis_link *link, struct slice bytes)
+static size_t subscriber_received(struct tcp_link *link, struct slice bytes)
 {
     size_t used = 0;
     size_t size = 1;
@@ -141,7 +141,7 @@ static void forget_received(struct subscription_clients *clients)
 
 /* ---- publishers ---- */
 
-static size_t publisher_received(struct redis_link *link, struct slice bytes)
+static size_t publisher_received(struct tcp_link *link, struct slice bytes)
 {
     struct redis_reply reply;
     size_t size = 0;
@@ -155,7 +155,7 @@ static size_t publisher_received(struct redis_link *link, struct slice bytes)
         return 0;
     }
     if (!is_ending(link->clients) && simulation_chance(link->simulation, 10)) {
-        redis_link_close(link);
+        tcp_link_close(link);
     }
     plan(link);
     return size;
@@ -174,13 +174,13 @@ static void publish(struct subscription_client *client)
     struct publishing *publishing = &clients->publishings[client->publishing - 1];
     publishing->sent++;
     publishing->sent_early += !is_ending(clients);
-    redis_link_ask_line(&client->link, PATIENCE_US, "PUBLISH news %zu:%" PRIu64, client->publishing,
-                        publishing->sent);
+    tcp_link_ask_line(&client->link, PATIENCE_US, "PUBLISH news %zu:%" PRIu64, client->publishing,
+                      publishing->sent);
 }
 
 /* ---- all clients ---- */
 
-static void on_lost(struct redis_link *link)
+static void on_lost(struct tcp_link *link)
 {
     struct subscription_client *client = CONTAINER_OF(link, struct subscription_client, link);
     client->publishing = 0;
@@ -197,7 +197,7 @@ static size_t count_open(const void *state)
     return clients->received_last < LAST_MESSAGES;
 }
 
-static void next(struct redis_link *link)
+static void next(struct tcp_link *link)
 {
     struct subscription_client *client = CONTAINER_OF(link, struct subscription_client, link);
     struct simulation *simulation = link->simulation;
@@ -206,7 +206,7 @@ static void next(struct redis_link *link)
     }
     if (link->number == 0) {
         link->is_asking = true;
-        redis_link_send(&client->link, slice_of_string("SUBSCRIBE news\r\n"));
+        tcp_link_send(&client->link, slice_of_string("SUBSCRIBE news\r\n"));
         if (!simulation->healed) { /* Its server may have died long ago. */
             sim_world_schedule_in(simulation->world, &client->link.timeout,
                                   simulation_draw(simulation, 1, STAY_US_MAX));
@@ -221,7 +221,7 @@ static void heal(void *state)
     struct subscription_clients *clients = state;
     for (size_t i = 0; i < CLIENTS; i++) {
         sim_world_cancel(clients->simulation->world, &clients->clients[i].link.timeout);
-        redis_link_heal(&clients->clients[i].link, true);
+        tcp_link_heal(&clients->clients[i].link, true);
     }
 }
 
@@ -230,8 +230,8 @@ static void init(struct client_group *group)
     struct subscription_clients *clients = group->state;
     clients->simulation = group->simulation;
     for (size_t i = 0; i < CLIENTS; i++) {
-        redis_link_init(&clients->clients[i].link, group, next,
-                        i == 0 ? subscriber_received : publisher_received, on_lost);
+        tcp_link_init(&clients->clients[i].link, group, next,
+                      i == 0 ? subscriber_received : publisher_received, on_lost);
     }
 }
 

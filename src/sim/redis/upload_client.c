@@ -30,7 +30,7 @@ static const char prefix[] = "uploaded:";
 enum upload_step { NEXT_ID, NEXT_WRITE, NEXT_TRANSACTION, NEXT_READ, NEXT_LEAVE };
 
 struct upload_client {
-    struct redis_link link;
+    struct tcp_link link;
     enum upload_step step; /* whose reply comes next, or which is sent next */
     bool stalls; /* It stops in the middle of its first value, so that the parts expire. */
     size_t request_count;
@@ -90,7 +90,7 @@ static void draw_write(struct upload_client *client, struct buf *out)
     }
 }
 
-static void next(struct redis_link *link)
+static void next(struct tcp_link *link)
 {
     struct upload_client *client = link->clients;
     struct simulation *simulation = client->link.simulation;
@@ -106,7 +106,7 @@ static void next(struct redis_link *link)
         draw_write(client, &out);
     }
     link->is_asking = true;
-    redis_link_send(&client->link, buf_slice(&out));
+    tcp_link_send(&client->link, buf_slice(&out));
     if (client->step == NEXT_LEAVE && client->stalls) {
         client->stalls = false;
     } else {
@@ -118,7 +118,7 @@ static void next(struct redis_link *link)
 
 static void go_to(struct upload_client *client, enum upload_step step)
 {
-    redis_link_end_round(&client->link);
+    tcp_link_end_round(&client->link);
     client->step = step;
     if (client->link.simulation->workload->quiet) {
         return;
@@ -126,7 +126,7 @@ static void go_to(struct upload_client *client, enum upload_step step)
     if (step == NEXT_READ || (step == NEXT_WRITE && client->request_count == 0)) {
         sim_world_schedule_in(client->link.simulation->world, &client->link.next, 0);
     } else {
-        redis_link_pause(&client->link);
+        tcp_link_pause(&client->link);
     }
 }
 
@@ -140,7 +140,7 @@ static void take_new_key(struct upload_client *client)
     buf_clear(&client->stored);
 }
 
-static void on_lost(struct redis_link *link)
+static void on_lost(struct tcp_link *link)
 {
     struct upload_client *client = link->clients;
     if (link->is_asking && (client->step == NEXT_WRITE || client->step == NEXT_TRANSACTION)) {
@@ -177,7 +177,7 @@ static void take_outcome(struct upload_client *client, const struct redis_reply 
     go_to(client, NEXT_READ);
 }
 
-static size_t on_received(struct redis_link *link, struct slice bytes)
+static size_t on_received(struct tcp_link *link, struct slice bytes)
 {
     struct upload_client *client = link->clients;
     struct redis_reply replies[QUEUED_REPLIES + 3];
@@ -190,7 +190,7 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
         return size;
     }
     if (client->step == NEXT_ID) {
-        go_to(client, redis_link_use_parts(link, &replies[0], PART_SIZE) ? NEXT_READ : NEXT_ID);
+        go_to(client, redis_use_parts(link, &replies[0], PART_SIZE) ? NEXT_READ : NEXT_ID);
     } else if (client->step == NEXT_READ) {
         take_read(client, &replies[0]);
     } else if (client->step == NEXT_LEAVE) {
@@ -236,7 +236,7 @@ static bool applied(void *state, const struct client_entry *entry)
 static void init(struct client_group *group)
 {
     struct upload_client *client = group->state;
-    redis_link_init(&client->link, group, next, on_received, on_lost);
+    tcp_link_init(&client->link, group, next, on_received, on_lost);
     client->stalls = simulation_chance(group->simulation, 25);
     take_new_key(client);
 }

@@ -51,7 +51,7 @@ struct message {
 struct script_clients {
     struct simulation *simulation;
 
-    struct redis_link worker;
+    struct tcp_link worker;
     bool has_greeted;
     uint64_t counter; /* the number in its key */
     int64_t count;
@@ -64,7 +64,7 @@ struct script_clients {
     bool has_command;    /* A command of the pipeline has succeeded, */
     bool has_script;     /* and a script behind it. */
 
-    struct redis_link listener;
+    struct tcp_link listener;
     uint64_t subscription_count;
     uint64_t subscription; /* the number of the present one; 0: none is confirmed */
     uint64_t gaps;         /* gaps_of its server, at the confirmation */
@@ -78,7 +78,7 @@ struct script_clients {
 };
 
 /* Returns the node to which the link is connected, or NULL if that process has ended. */
-static const struct kvapp_node *node_of(const struct redis_link *link)
+static const struct kvapp_node *node_of(const struct tcp_link *link)
 {
     const struct server *server = link->server;
     return server != NULL && server->starts == link->server_start ? server->node : NULL;
@@ -109,7 +109,7 @@ static void add_script(struct script_clients *clients, const char *key, struct b
     expect(clients, EXPECT_SCRIPT, 1);
 }
 
-static void worker_next(struct redis_link *link)
+static void worker_next(struct tcp_link *link)
 {
     struct script_clients *clients = link->clients;
     struct simulation *simulation = clients->simulation;
@@ -144,12 +144,12 @@ static void worker_next(struct redis_link *link)
             expect(clients, kind == 2 ? EXPECT_COPY : EXPECT_COUNT, 1);
         }
     }
-    redis_link_ask(link, buf_slice(&out), PATIENCE_US);
+    tcp_link_ask(link, buf_slice(&out), PATIENCE_US);
     buf_done(&key);
     buf_done(&out);
 }
 
-static void worker_lost(struct redis_link *link)
+static void worker_lost(struct tcp_link *link)
 {
     struct script_clients *clients = link->clients;
     if (clients->expected_count > 0) {
@@ -160,7 +160,7 @@ static void worker_lost(struct redis_link *link)
     clients->has_copy = false;
     clients->expected_count = 0;
     clients->answered = 0;
-    redis_link_rest(link);
+    tcp_link_rest(link);
 }
 
 /* Checks the reply to a request that has added one to the counter. */
@@ -235,7 +235,7 @@ static size_t worker_take(struct script_clients *clients, struct slice bytes)
         return 0; /* The rest of the reply to HELLO is still to come. */
     }
     if (values[0].kind == '-' && redis_reply_starts_with(&values[0], "UNKNOWN")) {
-        redis_link_close(&clients->worker);
+        tcp_link_close(&clients->worker);
         return 0;
     }
     if (size > 0) {
@@ -245,7 +245,7 @@ static size_t worker_take(struct script_clients *clients, struct slice bytes)
     return size;
 }
 
-static size_t worker_received(struct redis_link *link, struct slice bytes)
+static size_t worker_received(struct tcp_link *link, struct slice bytes)
 {
     struct script_clients *clients = link->clients;
     size_t used = 0;
@@ -256,9 +256,9 @@ static size_t worker_received(struct redis_link *link, struct slice bytes)
         clients->expected_count = 0;
         clients->answered = 0;
         if (simulation_chance(link->simulation, 5)) {
-            redis_link_close(link);
+            tcp_link_close(link);
         }
-        redis_link_rest(link);
+        tcp_link_rest(link);
     }
     return used;
 }
@@ -296,7 +296,7 @@ static uint64_t gaps_of(const struct kvapp_node *node)
     return node->core.skip_count + node->front->redis->pubsub.scripts.early_count;
 }
 
-static void listener_next(struct redis_link *link)
+static void listener_next(struct tcp_link *link)
 {
     struct script_clients *clients = link->clients;
     const struct kvapp_node *node = node_of(&clients->listener);
@@ -307,14 +307,14 @@ static void listener_next(struct redis_link *link)
                            gaps_of(node) == clients->gaps &&
                            node->front->redis->pubsub.scripts.deferred.size == 0;
     clients->applied = knows_all ? kv_applied_index(node->machine.kv) : 0;
-    redis_link_ask_line(link, PATIENCE_US, clients->subscription == 0 ? "SUBSCRIBE jobs" : "PING");
+    tcp_link_ask_line(link, PATIENCE_US, clients->subscription == 0 ? "SUBSCRIBE jobs" : "PING");
 }
 
-static void listener_lost(struct redis_link *link)
+static void listener_lost(struct tcp_link *link)
 {
     struct script_clients *clients = link->clients;
     clients->subscription = 0;
-    redis_link_rest(link);
+    tcp_link_rest(link);
 }
 
 static void check_order(struct script_clients *clients, size_t number)
@@ -372,7 +372,7 @@ static void check_messages(struct script_clients *clients)
     }
 }
 
-static size_t listener_received(struct redis_link *link, struct slice bytes)
+static size_t listener_received(struct tcp_link *link, struct slice bytes)
 {
     struct script_clients *clients = link->clients;
     struct redis_reply values[4];
@@ -395,7 +395,7 @@ static size_t listener_received(struct redis_link *link, struct slice bytes)
             clients->subscription = ++clients->subscription_count;
             clients->gaps = node_of(link) == NULL ? 0 : gaps_of(node_of(link));
         }
-        redis_link_rest(link);
+        tcp_link_rest(link);
     }
 }
 
@@ -405,8 +405,8 @@ static void init(struct client_group *group)
 {
     struct script_clients *clients = group->state;
     clients->simulation = group->simulation;
-    redis_link_init(&clients->worker, group, worker_next, worker_received, worker_lost);
-    redis_link_init(&clients->listener, group, listener_next, listener_received, listener_lost);
+    tcp_link_init(&clients->worker, group, worker_next, worker_received, worker_lost);
+    tcp_link_init(&clients->listener, group, listener_next, listener_received, listener_lost);
 }
 
 static void done(void *state)

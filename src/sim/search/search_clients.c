@@ -52,7 +52,7 @@ struct round_part {
 };
 
 struct search_client {
-    struct redis_link link;
+    struct tcp_link link;
     uint64_t round_count;
     bool has_recovered; /* It has got a result since the faults ended. */
     uint64_t mark;
@@ -76,7 +76,7 @@ struct search_clients {
     bool has_changed;
 };
 
-static struct search_client *client_of(struct redis_link *link)
+static struct search_client *client_of(struct tcp_link *link)
 {
     return CONTAINER_OF(link, struct search_client, link);
 }
@@ -164,10 +164,10 @@ static bool awaits_recovery(const struct search_client *client)
     return client->mark > 0 && !client->has_recovered;
 }
 
-static void rest(struct redis_link *link)
+static void rest(struct tcp_link *link)
 {
     struct simulation *simulation = link->simulation;
-    redis_link_end_round(link);
+    tcp_link_end_round(link);
     const bool ends_burst = ++client_of(link)->round_count % BURST_ROUNDS == 0;
     const uint64_t idle_us =
         ends_burst ? BURST_PERIOD_US - sim_world_now(simulation->world) % BURST_PERIOD_US : 0;
@@ -197,7 +197,7 @@ static void tune_servers(struct simulation *simulation)
     }
 }
 
-static void on_next(struct redis_link *link)
+static void on_next(struct tcp_link *link)
 {
     struct search_client *client = client_of(link);
     struct simulation *simulation = link->simulation;
@@ -227,7 +227,7 @@ static void on_next(struct redis_link *link)
         put_commands(client);
         buf_print(&client->request, "%s", client->form == TRANSACTION ? "EXEC\r\n" : "");
     }
-    redis_link_ask(link, buf_slice(&client->request), PATIENCE_US);
+    tcp_link_ask(link, buf_slice(&client->request), PATIENCE_US);
 }
 
 /* ---- replies ---- */
@@ -325,7 +325,7 @@ static void check_round(struct search_client *client)
     buf_clear(&client->replies);
 }
 
-static size_t on_received(struct redis_link *link, struct slice bytes)
+static size_t on_received(struct tcp_link *link, struct slice bytes)
 {
     struct search_client *client = client_of(link);
     const size_t reply_counts[] = {[PIPELINE] = client->command_count,
@@ -350,8 +350,8 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
     client->last_index = link->simulation->reference_log->committed_count;
     check_round(client);
     if (simulation_chance(link->simulation, is_refusal(last) ? 100 : 15)) {
-        redis_link_end_round(link);
-        redis_link_close(link); /* The next round goes to any server. */
+        tcp_link_end_round(link);
+        tcp_link_close(link); /* The next round goes to any server. */
     } else {
         rest(link);
     }
@@ -409,7 +409,7 @@ static void heal(void *state)
 {
     struct search_clients *clients = state;
     for (size_t i = 0; i < SHELF_CLIENTS; i++) {
-        redis_link_heal(&clients->clients[i].link, true);
+        tcp_link_heal(&clients->clients[i].link, true);
     }
 }
 
@@ -444,7 +444,7 @@ static void init(struct client_group *group)
     clients->simulation = group->simulation;
     add_state(clients, (struct shelf){0});
     for (size_t i = 0; i < SHELF_CLIENTS; i++) {
-        redis_link_init(&clients->clients[i].link, group, on_next, on_received, rest);
+        tcp_link_init(&clients->clients[i].link, group, on_next, on_received, rest);
     }
 }
 

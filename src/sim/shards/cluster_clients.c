@@ -16,7 +16,7 @@ enum { PIPELINE_MAX = 4, TIMEOUT_US = 2 * SECOND_US, CHANGE_TIMEOUT_US = 12 * SE
 enum round { PIPELINE, TRANSACTION, SCRIPT, UNDECLARED_SCRIPT, MAP, CHANGE, PUBLISH };
 
 struct cluster_client {
-    struct redis_link link;
+    struct tcp_link link;
     struct sharded *run;
     char addresses[SIMULATED_SHARDS_MAX][32]; /* where it expects each shard */
     unsigned shard;                           /* that it is working with */
@@ -132,9 +132,9 @@ static void send_round(struct cluster_client *client)
     } else {
         put_key_round(client, &out);
     }
-    redis_link_ask(&client->link, buf_slice(&out),
-                   client->round == CHANGE && !run->simulation.healed ? CHANGE_TIMEOUT_US
-                                                                      : TIMEOUT_US);
+    tcp_link_ask(&client->link, buf_slice(&out),
+                 client->round == CHANGE && !run->simulation.healed ? CHANGE_TIMEOUT_US
+                                                                    : TIMEOUT_US);
     buf_done(&words);
     buf_done(&out);
 }
@@ -152,7 +152,7 @@ static void forget_address(struct cluster_client *client, unsigned shard)
               slice_of_string(group_draw_data_member(group)->client_address));
 }
 
-static void on_next(struct redis_link *link)
+static void on_next(struct tcp_link *link)
 {
     struct cluster_client *client = CONTAINER_OF(link, struct cluster_client, link);
     struct sharded *run = client->run;
@@ -166,7 +166,7 @@ static void on_next(struct redis_link *link)
     const char *address = client->addresses[client->shard];
     if (link->state == LINK_OPEN && strcmp(address, link->moved) != 0) {
         client->group = NULL;
-        redis_link_close(link); /* on_lost continues. */
+        tcp_link_close(link); /* on_lost continues. */
         return;
     }
     text_copy(link->moved, sizeof link->moved, slice_of_string(address));
@@ -174,13 +174,13 @@ static void on_next(struct redis_link *link)
     send_round(client);
 }
 
-static void on_lost(struct redis_link *link)
+static void on_lost(struct tcp_link *link)
 {
     struct cluster_client *client = CONTAINER_OF(link, struct cluster_client, link);
     if (link->is_asking) {
         forget_address(client, client->shard);
     }
-    redis_link_end_round(link);
+    tcp_link_end_round(link);
     sim_world_schedule_in(link->simulation->world, &link->next,
                           client->group == NULL ? 1000 : link->pause_us_max / 2);
 }
@@ -363,7 +363,7 @@ static void take_other_reply(struct cluster_client *client, const struct redis_r
     }
 }
 
-static size_t on_received(struct redis_link *link, struct slice bytes)
+static size_t on_received(struct tcp_link *link, struct slice bytes)
 {
     struct cluster_client *client = CONTAINER_OF(link, struct cluster_client, link);
     struct redis_reply replies[PIPELINE_MAX] = {0};
@@ -390,8 +390,8 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
     if (replies[0].kind == '-' && redis_reply_starts_with(&replies[0], "CLUSTERDOWN")) {
         forget_address(client, client->shard);
     }
-    redis_link_end_round(link);
-    redis_link_pause(link);
+    tcp_link_end_round(link);
+    tcp_link_pause(link);
     return used;
 }
 
@@ -420,8 +420,8 @@ void cluster_clients_split(struct sharded *run, unsigned parent)
 void cluster_clients_free(struct sharded *run)
 {
     for (size_t i = 0; i < CLUSTER_CLIENTS; i++) {
-        redis_link_die(&run->cluster_clients[i].link);
-        redis_link_done(&run->cluster_clients[i].link);
+        tcp_link_die(&run->cluster_clients[i].link);
+        tcp_link_done(&run->cluster_clients[i].link);
     }
     free(run->cluster_clients);
 }

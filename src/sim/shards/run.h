@@ -2,7 +2,7 @@
 #ifndef SIM_SHARDS_RUN_H
 #define SIM_SHARDS_RUN_H
 
-#include "sim/clients/redis_link.h"
+#include "sim/clients/tcp_link.h"
 #include "sim/server.h"
 #include "store/encoding/shard_directory.h"
 
@@ -129,9 +129,9 @@ void sharded_simulate(const struct simulation_options *options,
 /* Call it for each host, directly after creating it. */
 void sharded_add_process(struct sharded *run, struct sim_host *host, struct process process);
 /* Creates and starts the process of a link, on the host 10.1.`network`.(`number` + 1). */
-void sharded_add_link(struct sharded *run, struct redis_link *link, unsigned network, size_t number,
-                      redis_link_event_fn *on_next, redis_link_received_fn *on_received,
-                      redis_link_event_fn *on_lost);
+void sharded_add_link(struct sharded *run, struct tcp_link *link, unsigned network, size_t number,
+                      tcp_link_event_fn *on_next, tcp_link_received_fn *on_received,
+                      tcp_link_event_fn *on_lost);
 
 /* ---- servers.c ---- */
 

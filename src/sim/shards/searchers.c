@@ -22,7 +22,7 @@ enum { SEARCHERS = 2, DOCUMENTS = 12, TIMEOUT_US = 2 * SECOND_US };
 enum round { CREATE, WRITE, SEARCH, SCORED_SEARCH, ROWS, SUM };
 
 struct searcher {
-    struct redis_link link;
+    struct tcp_link link;
     enum round round;
     size_t document;               /* of a write */
     uint64_t losses;               /* searchers.losses when the round began */
@@ -64,13 +64,13 @@ static void send_round(struct searcher *searcher, const char *key)
         [SUM] = "FT.AGGREGATE documents * GROUPBY 0 REDUCE SUM 1 @n AS n",
     };
     if (searcher->round == WRITE) {
-        redis_link_ask_line(&searcher->link, TIMEOUT_US, "HINCRBY %s n 1", key);
+        tcp_link_ask_line(&searcher->link, TIMEOUT_US, "HINCRBY %s n 1", key);
     } else {
-        redis_link_ask_line(&searcher->link, TIMEOUT_US, "%s", requests[searcher->round]);
+        tcp_link_ask_line(&searcher->link, TIMEOUT_US, "%s", requests[searcher->round]);
     }
 }
 
-static void on_next(struct redis_link *link)
+static void on_next(struct tcp_link *link)
 {
     struct searcher *searcher = CONTAINER_OF(link, struct searcher, link);
     struct sharded *run = sharded_of(link->simulation);
@@ -83,7 +83,7 @@ static void on_next(struct redis_link *link)
         text_copy(link->moved, sizeof link->moved,
                   slice_of_string(group_draw_data_member(group)->client_address));
     } else if (sharded_chance(run, 10)) {
-        redis_link_close(link); /* on_lost continues. */
+        tcp_link_close(link); /* on_lost continues. */
         return;
     }
     const struct group *group = group_at(run, slice_of_string(link->moved));
@@ -102,9 +102,9 @@ static void on_next(struct redis_link *link)
     send_round(searcher, key);
 }
 
-static void on_lost(struct redis_link *link)
+static void on_lost(struct tcp_link *link)
 {
-    redis_link_end_round(link);
+    tcp_link_end_round(link);
     sim_world_schedule_in(link->simulation->world, &link->next, link->pause_us_max / 2);
 }
 
@@ -207,7 +207,7 @@ static void check_error(struct sharded *run, const struct searcher *searcher,
     }
 }
 
-static size_t on_received(struct redis_link *link, struct slice bytes)
+static size_t on_received(struct tcp_link *link, struct slice bytes)
 {
     const struct searcher *searcher = CONTAINER_OF(link, struct searcher, link);
     struct sharded *run = sharded_of(link->simulation);
@@ -220,8 +220,8 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
     SIMULATION_TRACE(&run->simulation, "clients", "searcher %zu, round %d at %s: %c%.*s",
                      link->number, searcher->round, link->moved, reply.kind,
                      SLICE_ARGS(reply.text));
-    redis_link_end_round(link);
-    redis_link_pause(link);
+    tcp_link_end_round(link);
+    tcp_link_pause(link);
     if (!searcher->is_checked || searcher->losses != all->losses) {
         return size;
     }
@@ -251,8 +251,8 @@ void searchers_new(struct sharded *run)
 void searchers_free(struct sharded *run)
 {
     for (size_t i = 0; i < SEARCHERS; i++) {
-        redis_link_die(&run->searchers->at[i].link);
-        redis_link_done(&run->searchers->at[i].link);
+        tcp_link_die(&run->searchers->at[i].link);
+        tcp_link_done(&run->searchers->at[i].link);
     }
     free(run->searchers);
 }

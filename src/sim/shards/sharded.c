@@ -29,28 +29,28 @@ void sharded_add_process(struct sharded *run, struct sim_host *host, struct proc
 
 static void run_link(void *context)
 {
-    redis_link_turn(context);
+    tcp_link_turn(context);
 }
 
 static void restart_link(void *context)
 {
-    redis_link_die(context);
-    redis_link_start(context);
+    tcp_link_die(context);
+    tcp_link_start(context);
 }
 
-void sharded_add_link(struct sharded *run, struct redis_link *link, unsigned network, size_t number,
-                      redis_link_event_fn *on_next, redis_link_received_fn *on_received,
-                      redis_link_event_fn *on_lost)
+void sharded_add_link(struct sharded *run, struct tcp_link *link, unsigned network, size_t number,
+                      tcp_link_event_fn *on_next, tcp_link_received_fn *on_received,
+                      tcp_link_event_fn *on_lost)
 {
     char address[40];
     (void)snprintf(address, sizeof address, "10.1.%u.%zu", network, number + 1);
-    redis_link_init_alone(link, &run->simulation, address, on_next, on_received, on_lost);
+    tcp_link_init_alone(link, &run->simulation, address, on_next, on_received, on_lost);
     link->number = number;
     link->is_directed = true;
     link->pause_us_max = LINK_PAUSE_US_MAX;
     sharded_add_process(run, link->host,
                         (struct process){.turn = run_link, .kill = restart_link, .context = link});
-    redis_link_start(link);
+    tcp_link_start(link);
 }
 
 static void advance(struct sharded *run, uint64_t for_us)

@@ -20,8 +20,8 @@ struct message {
 };
 
 struct subscriber {
-    struct redis_link link; /* Its number is that of its shard. */
-    uint64_t connection;    /* counts them */
+    struct tcp_link link; /* Its number is that of its shard. */
+    uint64_t connection;  /* counts them */
 };
 
 struct subscribers {
@@ -68,10 +68,10 @@ static void take_message(struct subscriber *subscriber, struct slice text)
     run->has_broadcast |= is_everywhere;
 }
 
-static size_t on_received(struct redis_link *link, struct slice bytes)
+static size_t on_received(struct tcp_link *link, struct slice bytes)
 {
     if (bytes.data[0] == '-') {
-        redis_link_close(link);
+        tcp_link_close(link);
         return bytes.size;
     }
     struct redis_reply values[4]; /* the array, its kind, the channel, and a count or the message */
@@ -79,7 +79,7 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
     for (size_t size; (size = redis_replies_decode(slice_of(bytes.data + used, bytes.size - used),
                                                    values, 4)) > 0;
          used += size) {
-        redis_link_end_round(link);
+        tcp_link_end_round(link);
         if (values[3].kind == '$') {
             take_message(CONTAINER_OF(link, struct subscriber, link), values[3].text);
         }
@@ -87,18 +87,18 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
     return used;
 }
 
-static void on_next(struct redis_link *link)
+static void on_next(struct tcp_link *link)
 {
     struct group *group = sharded_of(link->simulation)->current[link->number];
     CONTAINER_OF(link, struct subscriber, link)->connection++;
     text_copy(link->moved, sizeof link->moved,
               slice_of_string(group_draw_data_member(group)->client_address));
-    redis_link_ask_line(link, TIMEOUT_US, "SUBSCRIBE news");
+    tcp_link_ask_line(link, TIMEOUT_US, "SUBSCRIBE news");
 }
 
-static void on_lost(struct redis_link *link)
+static void on_lost(struct tcp_link *link)
 {
-    redis_link_end_round(link);
+    tcp_link_end_round(link);
     sim_world_schedule_in(link->simulation->world, &link->next, 2 * link->pause_us_max);
 }
 
@@ -119,8 +119,8 @@ void subscribers_new(struct sharded *run)
 void subscribers_free(struct sharded *run)
 {
     for (unsigned shard = 0; shard < run->count; shard++) {
-        redis_link_die(&run->subscribers->at[shard].link);
-        redis_link_done(&run->subscribers->at[shard].link);
+        tcp_link_die(&run->subscribers->at[shard].link);
+        tcp_link_done(&run->subscribers->at[shard].link);
     }
     buf_done(&run->subscribers->messages);
     free(run->subscribers);

@@ -54,7 +54,7 @@ struct change_clients {
     size_t id_count;
     size_t id_capacity;
     /* the consumer */
-    struct redis_link link;
+    struct tcp_link link;
     bool is_on;        /* The cluster has confirmed its CONFIG SET. */
     size_t read_count; /* Its next change is ids[read_count]. */
 };
@@ -191,17 +191,17 @@ static void check_stream(void *state, uint64_t index)
 
 /* ---- the consumer ---- */
 
-static void pause_consumer(struct redis_link *link)
+static void pause_consumer(struct tcp_link *link)
 {
     const struct change_clients *clients = link->clients;
-    redis_link_end_round(link);
+    tcp_link_end_round(link);
     sim_world_cancel(link->simulation->world, &link->next);
     if (!link->simulation->workload->quiet && clients->is_used) {
-        redis_link_pause(link);
+        tcp_link_pause(link);
     }
 }
 
-static void next(struct redis_link *link)
+static void next(struct tcp_link *link)
 {
     struct change_clients *clients = link->clients;
     if (link->simulation->workload->quiet) {
@@ -211,13 +211,13 @@ static void next(struct redis_link *link)
     if (clients->is_on) {
         const struct stream_id last =
             clients->read_count == 0 ? STREAM_ID_ZERO : clients->ids[clients->read_count - 1];
-        redis_link_ask_line(link, PATIENCE_US,
-                            "XREAD COUNT %d BLOCK 2000 STREAMS %s %" PRIu64 "-%" PRIu64, READ_COUNT,
-                            stream_name, last.ms, last.sequence);
+        tcp_link_ask_line(link, PATIENCE_US,
+                          "XREAD COUNT %d BLOCK 2000 STREAMS %s %" PRIu64 "-%" PRIu64, READ_COUNT,
+                          stream_name, last.ms, last.sequence);
     } else {
-        redis_link_ask_line(link, PATIENCE_US,
-                            "CONFIG SET changes-stream %s changes-stream-length %" PRIu64,
-                            stream_name, clients->length);
+        tcp_link_ask_line(link, PATIENCE_US,
+                          "CONFIG SET changes-stream %s changes-stream-length %" PRIu64,
+                          stream_name, clients->length);
     }
 }
 
@@ -248,7 +248,7 @@ static void check_received(struct change_clients *clients, struct slice id, bool
     }
 }
 
-static size_t on_received(struct redis_link *link, struct slice bytes)
+static size_t on_received(struct tcp_link *link, struct slice bytes)
 {
     struct change_clients *clients = link->clients;
     struct redis_reply values[HEAD_VALUES + READ_COUNT * ENTRY_VALUES];
@@ -287,7 +287,7 @@ static void init(struct client_group *group)
     clients->simulation = group->simulation;
     clients->is_used = true;
     clients->length = simulation_draw(group->simulation, LENGTH_MIN, LENGTH_MAX);
-    redis_link_init(&clients->link, group, next, on_received, pause_consumer);
+    tcp_link_init(&clients->link, group, next, on_received, pause_consumer);
 }
 
 static void done(void *state)

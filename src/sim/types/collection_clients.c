@@ -28,7 +28,7 @@ enum {
 };
 
 struct collection_client {
-    struct redis_link link;
+    struct tcp_link link;
     struct collection_request *request; /* the one without an outcome, or NULL */
 };
 
@@ -59,7 +59,7 @@ static void plan_next(struct collection_client *client)
 {
     struct simulation *simulation = client->link.simulation;
     if (!simulation->workload->quiet) {
-        redis_link_pause(&client->link);
+        tcp_link_pause(&client->link);
     } else if (client->link.number == 0) {
         sim_world_schedule_in(simulation->world, &client->link.next, LAST_PAUSE_US);
     }
@@ -69,7 +69,7 @@ static void plan_next(struct collection_client *client)
 static void give_up_waits(struct collection_clients *clients)
 {
     for (size_t i = 1; i < clients->count; i++) {
-        redis_link_close(&clients->clients[i].link);
+        tcp_link_close(&clients->clients[i].link);
     }
 }
 
@@ -84,12 +84,12 @@ static void end_request(struct collection_client *client)
     sim_world_cancel(simulation->world, &client->link.timeout);
     if (client->link.state == LINK_OPEN && !client->link.must_close &&
         simulation_chance(simulation, is_ok ? 10 : 70)) {
-        redis_link_close(&client->link);
+        tcp_link_close(&client->link);
     }
     plan_next(client);
 }
 
-static size_t on_received(struct redis_link *link, struct slice bytes)
+static size_t on_received(struct tcp_link *link, struct slice bytes)
 {
     struct collection_client *client = CONTAINER_OF(link, struct collection_client, link);
     struct collection_clients *clients = client->link.clients;
@@ -104,7 +104,7 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
     return used;
 }
 
-static void on_lost(struct redis_link *link)
+static void on_lost(struct tcp_link *link)
 {
     struct collection_client *client = CONTAINER_OF(link, struct collection_client, link);
     struct collection_clients *clients = link->clients;
@@ -259,15 +259,15 @@ static void send_request(struct collection_client *client)
     }
     client->request = collection_request_new(&clients->requests, client->link.number, kind, queue);
     client->link.sent_size = 0;
-    redis_link_send(&client->link, buf_slice(&client->request->bytes));
+    tcp_link_send(&client->link, buf_slice(&client->request->bytes));
     set_timeout(client);
 }
 
-static void next(struct redis_link *link)
+static void next(struct tcp_link *link)
 {
     struct collection_client *client = CONTAINER_OF(link, struct collection_client, link);
     if (client->link.state == LINK_DOWN) {
-        redis_link_boot(&client->link);
+        tcp_link_boot(&client->link);
     }
     if (client->request == NULL &&
         (client->link.number == 0 || !client->link.simulation->workload->quiet)) {
@@ -286,10 +286,10 @@ static void heal(void *state)
         struct collection_client *client = &clients->clients[i];
         sim_world_cancel(simulation->world, &client->link.timeout);
         if (client->link.state == LINK_DOWN) {
-            redis_link_boot(&client->link);
+            tcp_link_boot(&client->link);
             plan_next(client);
         } else {
-            redis_link_heal(&client->link, may_be_broken);
+            tcp_link_heal(&client->link, may_be_broken);
         }
     }
 }
@@ -332,7 +332,7 @@ static void init(struct client_group *group)
     clients->kill.run = kill_hung;
     clients->count = simulation_chance(simulation, RUNS_PERCENT) ? CLIENTS : 0;
     for (size_t i = 0; i < clients->count; i++) {
-        redis_link_init(&clients->clients[i].link, group, next, on_received, on_lost);
+        tcp_link_init(&clients->clients[i].link, group, next, on_received, on_lost);
     }
 }
 

@@ -55,7 +55,7 @@ enum {
 };
 
 struct document_client {
-    struct redis_link link;
+    struct tcp_link link;
     bool has_selected;
     size_t reply_count; /* that the client waits for */
     uint64_t id;        /* of the newest record */
@@ -105,7 +105,7 @@ static void put_transaction(struct document_client *client, struct buf *out)
               client->id, client->id);
 }
 
-static void next(struct redis_link *link)
+static void next(struct tcp_link *link)
 {
     struct document_client *client = link->clients;
     if (link->simulation->workload->quiet || client->reply_count > 0 || client->id == ROUNDS_MAX) {
@@ -120,16 +120,16 @@ static void next(struct redis_link *link)
     for (size_t i = 0; i < out.size; i++) {
         client->reply_count += out.data[i] == '\n';
     }
-    redis_link_ask(link, buf_slice(&out), PATIENCE_US);
+    tcp_link_ask(link, buf_slice(&out), PATIENCE_US);
     buf_done(&out);
 }
 
-static void on_lost(struct redis_link *link)
+static void on_lost(struct tcp_link *link)
 {
     struct document_client *client = link->clients;
     client->has_selected = false;
     client->reply_count = 0;
-    redis_link_rest(link);
+    tcp_link_rest(link);
 }
 
 /* ---- replies ---- */
@@ -184,7 +184,7 @@ static void check_transaction(struct document_client *client, struct slice bytes
     simulation_reached(simulation, REACHED_DOCUMENT);
 }
 
-static size_t on_received(struct redis_link *link, struct slice bytes)
+static size_t on_received(struct tcp_link *link, struct slice bytes)
 {
     struct document_client *client = link->clients;
     struct redis_reply last = {0};
@@ -203,7 +203,7 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
     }
     if (last.kind == '-') {
         client->count_max -= client->has_selected && !redis_reply_starts_with(&last, "UNKNOWN");
-        redis_link_close(link); /* Another server may do better. */
+        tcp_link_close(link); /* Another server may do better. */
         return used;
     }
     if (client->has_selected) {
@@ -211,7 +211,7 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
     }
     client->has_selected = true;
     client->reply_count = 0;
-    redis_link_rest(link);
+    tcp_link_rest(link);
     return used;
 }
 
@@ -242,7 +242,7 @@ static bool may_run(const struct simulation *simulation)
 static void init(struct client_group *group)
 {
     struct document_client *client = group->state;
-    redis_link_init(&client->link, group, next, on_received, on_lost);
+    tcp_link_init(&client->link, group, next, on_received, on_lost);
     client->link.pause_us_max = PAUSE_US_MAX;
 }
 

@@ -41,7 +41,7 @@ static const struct job_step {
 };
 
 struct job_client {
-    struct redis_link link;
+    struct tcp_link link;
     bool is_ready; /* The connection has its database and the size of its parts. */
     size_t request_count;
     unsigned job_number;
@@ -86,7 +86,7 @@ static void put_request(const struct job_client *client, const char *text, struc
     buf_done(&words);
 }
 
-static void next(struct redis_link *link)
+static void next(struct tcp_link *link)
 {
     struct job_client *client = link->clients;
     struct simulation *simulation = client->link.simulation;
@@ -105,7 +105,7 @@ static void next(struct redis_link *link)
         buf_print(&out, "SELECT %d\r\nCLIENT ID\r\n", DATABASE);
         client->reply_count = 2;
     }
-    redis_link_ask(link, buf_slice(&out), PATIENCE_US);
+    tcp_link_ask(link, buf_slice(&out), PATIENCE_US);
     buf_done(&out);
 }
 
@@ -124,10 +124,10 @@ static void take_new_job(struct job_client *client)
 static void end_step(struct job_client *client)
 {
     client->reply_count = 0;
-    redis_link_rest(&client->link);
+    tcp_link_rest(&client->link);
 }
 
-static void on_lost(struct redis_link *link)
+static void on_lost(struct tcp_link *link)
 {
     struct job_client *client = link->clients;
     if (client->is_ready && client->reply_count > 0) {
@@ -163,7 +163,7 @@ static void check_replies(struct job_client *client, struct slice replies)
     }
 }
 
-static size_t on_received(struct redis_link *link, struct slice bytes)
+static size_t on_received(struct tcp_link *link, struct slice bytes)
 {
     struct job_client *client = link->clients;
     struct redis_reply last = {0};
@@ -184,7 +184,7 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
         return bytes.size;
     }
     if (!client->is_ready) {
-        client->is_ready = !has_error && redis_link_use_parts(link, &last, PART_SIZE);
+        client->is_ready = !has_error && redis_use_parts(link, &last, PART_SIZE);
     } else if (last.kind != '-') {
         check_replies(client, slice_of(bytes.data, used));
     } else if (redis_reply_starts_with(&last, "UNKNOWN")) {
@@ -213,7 +213,7 @@ static bool intercept(void *state, const struct client_entry *entry)
 static void init(struct client_group *group)
 {
     struct job_client *client = group->state;
-    redis_link_init(&client->link, group, next, on_received, on_lost);
+    tcp_link_init(&client->link, group, next, on_received, on_lost);
     take_new_job(client);
 }
 

@@ -45,7 +45,7 @@ static void run_load(void *state, uint64_t until_us)
 
 /* ---- rounds ---- */
 
-static struct pressure_client *client_of(struct redis_link *link)
+static struct pressure_client *client_of(struct tcp_link *link)
 {
     return CONTAINER_OF(link, struct pressure_client, link);
 }
@@ -56,7 +56,7 @@ void pressure_send(struct pressure *pressure, struct pressure_client *client)
     client->replies_left = load->request_count;
     client->values_left = client->bytes_left = client->received = 0;
     client->error[0] = '\0';
-    redis_link_ask(&client->link, buf_slice(&load->out), PATIENCE_US);
+    tcp_link_ask(&client->link, buf_slice(&load->out), PATIENCE_US);
     buf_clear(&load->out);
     load->request_count = 0;
 }
@@ -131,7 +131,7 @@ static void put_fill(struct pressure *pressure)
     }
 }
 
-static void next(struct redis_link *link)
+static void next(struct tcp_link *link)
 {
     struct pressure *pressure = link->clients;
     struct pressure_client *client = client_of(link);
@@ -139,8 +139,8 @@ static void next(struct redis_link *link)
     if (simulation->healed || pressure->traffic_left == 0) {
         return;
     }
-    if (is_filling(pressure) && (link->number > 0 || !redis_link_may_use(link, LEVEL_NEWEST))) {
-        redis_link_pause(link);
+    if (is_filling(pressure) && (link->number > 0 || !tcp_link_may_use(link, LEVEL_NEWEST))) {
+        tcp_link_pause(link);
         return;
     }
     if (is_filling(pressure)) {
@@ -155,20 +155,20 @@ static void next(struct redis_link *link)
 
 static void end_round(struct pressure_client *client)
 {
-    struct redis_link *link = &client->link;
+    struct tcp_link *link = &client->link;
     sim_world_cancel(link->simulation->world, &client->read_again);
     client->replies_left = 0;
-    redis_link_end_round(link);
+    tcp_link_end_round(link);
     if (is_filling(link->clients)) {
         sim_world_schedule_in(link->simulation->world, &link->next, FILL_PAUSE_US);
     } else {
-        redis_link_pause(link);
+        tcp_link_pause(link);
     }
 }
 
 /* ---- replies ---- */
 
-static void on_lost(struct redis_link *link)
+static void on_lost(struct tcp_link *link)
 {
     struct pressure_client *client = client_of(link);
     if (client->replies_left > 0) {
@@ -179,7 +179,7 @@ static void on_lost(struct redis_link *link)
 
 static void read_again(struct sim_event *event)
 {
-    struct redis_link *link = &CONTAINER_OF(event, struct pressure_client, read_again)->link;
+    struct tcp_link *link = &CONTAINER_OF(event, struct pressure_client, read_again)->link;
     if (link->state == LINK_OPEN) {
         io_receive_start(link->io, link->stream, &link->receive);
         sim_host_wake(link->host);
@@ -222,7 +222,7 @@ static size_t skip_replies(struct pressure_client *client, struct slice bytes)
     return bytes.size - rest.left;
 }
 
-static size_t on_received(struct redis_link *link, struct slice bytes)
+static size_t on_received(struct tcp_link *link, struct slice bytes)
 {
     struct pressure *pressure = link->clients;
     struct pressure_client *client = client_of(link);
@@ -283,7 +283,7 @@ static void init(struct client_group *group)
     const uint64_t link_pause_us = simulation_draw_wide(simulation, SECOND_US / 20, 2 * SECOND_US);
     for (size_t i = 0; i < PRESSURE_CLIENTS; i++) {
         struct pressure_client *client = &pressure->clients[i];
-        redis_link_init(&client->link, group, next, on_received, on_lost);
+        tcp_link_init(&client->link, group, next, on_received, on_lost);
         client->link.pause_us_max = link_pause_us;
         client->read_again.run = read_again;
     }

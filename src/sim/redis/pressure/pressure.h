@@ -10,13 +10,13 @@
 #ifndef SIM_REDIS_PRESSURE_PRESSURE_H
 #define SIM_REDIS_PRESSURE_PRESSURE_H
 
-#include "sim/clients/redis_link.h"
+#include "sim/clients/tcp_link.h"
 #include "sim/redis/pressure/load.h"
 
 enum { PRESSURE_CLIENTS = 8 };
 
 struct pressure_client {
-    struct redis_link link;
+    struct tcp_link link;
     struct sim_event read_again;
     uint64_t stall_us;    /* how long to stop reading when a large reply begins; 0: never */
     size_t replies_left;  /* of this round */

@@ -248,7 +248,7 @@ void pressure_probe(void *state)
     struct pressure *pressure = state;
     struct simulation *simulation = pressure->load.simulation;
     for (size_t i = 0; i < PRESSURE_CLIENTS; i++) {
-        redis_link_heal(&pressure->clients[i].link, true);
+        tcp_link_heal(&pressure->clients[i].link, true);
     }
     settle(pressure);
     pressure->is_cache = kv_policy(simulation->reference_log->reference) != POLICY_NOEVICTION;

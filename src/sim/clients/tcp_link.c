@@ -1,4 +1,4 @@
-#include "sim/clients/redis_link.h"
+#include "sim/clients/tcp_link.h"
 
 #include "base/assert.h"
 #include "sim/checks/reference_log.h"
@@ -10,11 +10,11 @@
 
 enum {
     DRAIN_TURNS = 100,
-    PAUSE_US_MIN = 1000,      /* for links with a pause_us_max */
-    REDIS_PORT_OFFSET = 1000, /* from a server's port for other servers to that for clients */
+    PAUSE_US_MIN = 1000,       /* for links with a pause_us_max */
+    CLIENT_PORT_OFFSET = 1000, /* from a server's port for other servers to that for clients */
 };
 
-static void lose(struct redis_link *link)
+static void lose(struct tcp_link *link)
 {
     SIMULATION_TRACE(link->simulation, sim_host_address(link->host), "has lost its connection");
     buf_clear(&link->in);
@@ -25,12 +25,12 @@ static void lose(struct redis_link *link)
 
 static void on_closed(struct io_close *close)
 {
-    struct redis_link *link = CONTAINER_OF(close, struct redis_link, close);
+    struct tcp_link *link = CONTAINER_OF(close, struct tcp_link, close);
     link->state = LINK_IDLE;
     link->stream = NULL;
 }
 
-static void close_now(struct redis_link *link)
+static void close_now(struct tcp_link *link)
 {
     link->must_close = false;
     if (link->state == LINK_OPEN) {
@@ -52,7 +52,7 @@ static bool is_refusal(struct slice bytes, const char *reason)
 
 static void on_bytes(struct io_receive *receive, struct slice bytes, int64_t result)
 {
-    struct redis_link *link = CONTAINER_OF(receive, struct redis_link, receive);
+    struct tcp_link *link = CONTAINER_OF(receive, struct tcp_link, receive);
     if (link->state != LINK_OPEN || link->must_close) {
         return;
     }
@@ -77,7 +77,7 @@ static void on_bytes(struct io_receive *receive, struct slice bytes, int64_t res
 
 static void on_sent(struct io_send *send, int64_t result)
 {
-    struct redis_link *link = CONTAINER_OF(send, struct redis_link, send);
+    struct tcp_link *link = CONTAINER_OF(send, struct tcp_link, send);
     link->is_sending = false;
     if (link->state == LINK_OPEN && result < 0) {
         close_now(link);
@@ -87,7 +87,7 @@ static void on_sent(struct io_send *send, int64_t result)
 
 static void on_connected(struct io_connect *connect, struct io_stream *stream, int64_t result)
 {
-    struct redis_link *link = CONTAINER_OF(connect, struct redis_link, connect);
+    struct tcp_link *link = CONTAINER_OF(connect, struct tcp_link, connect);
     (void)result;
     link->stream = stream;
     if (link->state == LINK_CLOSING && stream != NULL) {
@@ -131,7 +131,7 @@ static struct server *draw_server(struct simulation *simulation)
     return &cluster->servers[drawn];
 }
 
-static void begin_connect(struct redis_link *link)
+static void begin_connect(struct tcp_link *link)
 {
     char text[ADDRESS_SIZE_MAX];
     struct io_address address;
@@ -142,7 +142,7 @@ static void begin_connect(struct redis_link *link)
         link->server = draw_server(link->simulation);
         link->server_start = link->server->starts;
         link->chosen_us = sim_world_now(link->simulation->world);
-        CHECK(address_add_port(link->server->address, REDIS_PORT_OFFSET, text) == 0);
+        CHECK(address_add_port(link->server->address, CLIENT_PORT_OFFSET, text) == 0);
     }
     link->is_from_faults = !link->simulation->healed;
     CHECK(io_address_parse(text, &address) == 0);
@@ -151,7 +151,7 @@ static void begin_connect(struct redis_link *link)
     io_connect_start(link->io, &link->connect, &address);
 }
 
-static void begin_send(struct redis_link *link)
+static void begin_send(struct tcp_link *link)
 {
     buf_clear(&link->on_way);
     buf_append_slice(&link->on_way, buf_slice(&link->out));
@@ -165,7 +165,7 @@ static void begin_send(struct redis_link *link)
     io_send_start(link->io, link->stream, &link->send);
 }
 
-void redis_link_turn(struct redis_link *link)
+void tcp_link_turn(struct tcp_link *link)
 {
     (void)io_run(link->io, 0);
     if (link->must_close) {
@@ -185,13 +185,13 @@ void redis_link_turn(struct redis_link *link)
     }
 }
 
-void redis_link_send(struct redis_link *link, struct slice bytes)
+void tcp_link_send(struct tcp_link *link, struct slice bytes)
 {
     buf_append_slice(&link->out, bytes);
     sim_host_wake(link->host);
 }
 
-void redis_link_close(struct redis_link *link)
+void tcp_link_close(struct tcp_link *link)
 {
     if (link->state != LINK_DOWN) {
         link->must_close = true;
@@ -200,35 +200,35 @@ void redis_link_close(struct redis_link *link)
 }
 
 /* Whether the process still runs to which the link is connected, as that of a data member. */
-static bool has_server(const struct redis_link *link)
+static bool has_server(const struct tcp_link *link)
 {
     const struct server *server = link->server;
     return server->node != NULL && server->starts == link->server_start &&
            server_is_sound(server) && !server->is_witness && server_is_member(server);
 }
 
-void redis_link_heal(struct redis_link *link, bool may_be_half_open)
+void tcp_link_heal(struct tcp_link *link, bool may_be_half_open)
 {
     const bool is_used = link->state == LINK_CONNECTING || link->state == LINK_OPEN;
     if (is_used && (!has_server(link) || (link->is_from_faults && may_be_half_open))) {
-        redis_link_close(link);
+        tcp_link_close(link);
     }
 }
 
 static void on_timeout(struct sim_event *event)
 {
-    struct redis_link *link = CONTAINER_OF(event, struct redis_link, timeout);
-    redis_link_close(link);
+    struct tcp_link *link = CONTAINER_OF(event, struct tcp_link, timeout);
+    tcp_link_close(link);
     lose(link);
 }
 
 static void on_pause_end(struct sim_event *event)
 {
-    struct redis_link *link = CONTAINER_OF(event, struct redis_link, next);
+    struct tcp_link *link = CONTAINER_OF(event, struct tcp_link, next);
     link->on_next(link);
 }
 
-void redis_link_pause(struct redis_link *link)
+void tcp_link_pause(struct tcp_link *link)
 {
     struct simulation *simulation = link->simulation;
     const uint64_t pause_us =
@@ -238,14 +238,14 @@ void redis_link_pause(struct redis_link *link)
     sim_world_schedule_in(simulation->world, &link->next, pause_us);
 }
 
-void redis_link_ask(struct redis_link *link, struct slice bytes, uint64_t timeout_us)
+void tcp_link_ask(struct tcp_link *link, struct slice bytes, uint64_t timeout_us)
 {
     link->is_asking = true;
-    redis_link_send(link, bytes);
+    tcp_link_send(link, bytes);
     sim_world_schedule_in(link->simulation->world, &link->timeout, timeout_us);
 }
 
-void redis_link_ask_line(struct redis_link *link, uint64_t timeout_us, const char *format, ...)
+void tcp_link_ask_line(struct tcp_link *link, uint64_t timeout_us, const char *format, ...)
 {
     char line[128];
     va_list arguments;
@@ -254,42 +254,42 @@ void redis_link_ask_line(struct redis_link *link, uint64_t timeout_us, const cha
     va_end(arguments);
     CHECK(size > 0 && (size_t)size < sizeof line);
     buf_append(&link->out, line, (size_t)size);
-    redis_link_ask(link, slice_of_string("\r\n"), timeout_us);
+    tcp_link_ask(link, slice_of_string("\r\n"), timeout_us);
 }
 
-void redis_link_end_round(struct redis_link *link)
+void tcp_link_end_round(struct tcp_link *link)
 {
     link->is_asking = false;
     sim_world_cancel(link->simulation->world, &link->timeout);
 }
 
-void redis_link_rest(struct redis_link *link)
+void tcp_link_rest(struct tcp_link *link)
 {
-    redis_link_end_round(link);
+    tcp_link_end_round(link);
     if (!link->simulation->workload->quiet) {
-        redis_link_pause(link);
+        tcp_link_pause(link);
     }
 }
 
-bool redis_link_may_use(const struct redis_link *link, uint32_t level)
+bool tcp_link_may_use(const struct tcp_link *link, uint32_t level)
 {
     const struct server *leader = cluster_leader(link->simulation->cluster);
     return leader != NULL && leader->node->level.used >= level;
 }
 
-void redis_link_start(struct redis_link *link)
+void tcp_link_start(struct tcp_link *link)
 {
-    redis_link_boot(link);
-    redis_link_pause(link);
+    tcp_link_boot(link);
+    tcp_link_pause(link);
 }
 
-void redis_link_boot(struct redis_link *link)
+void tcp_link_boot(struct tcp_link *link)
 {
     sim_host_boot(link->host, &link->io);
     link->state = LINK_IDLE;
 }
 
-void redis_link_die(struct redis_link *link)
+void tcp_link_die(struct tcp_link *link)
 {
     if (link->state == LINK_DOWN) {
         return;
@@ -304,9 +304,8 @@ void redis_link_die(struct redis_link *link)
     lose(link);
 }
 
-void redis_link_init(struct redis_link *link, struct client_group *group,
-                     redis_link_event_fn *on_next, redis_link_received_fn *on_received,
-                     redis_link_event_fn *on_lost)
+void tcp_link_init(struct tcp_link *link, struct client_group *group, tcp_link_event_fn *on_next,
+                   tcp_link_received_fn *on_received, tcp_link_event_fn *on_lost)
 {
     struct workload *workload = group->simulation->workload;
     CHECK(workload->link_count < LINKS_MAX);
@@ -314,16 +313,16 @@ void redis_link_init(struct redis_link *link, struct client_group *group,
     char address[32];
     (void)snprintf(address, sizeof address, "10.0.%u.%zu", group->row->network,
                    group->link_count + 1);
-    redis_link_init_alone(link, group->simulation, address, on_next, on_received, on_lost);
+    tcp_link_init_alone(link, group->simulation, address, on_next, on_received, on_lost);
     link->clients = group->state;
     link->number = group->link_count++;
 }
 
-void redis_link_init_alone(struct redis_link *link, struct simulation *simulation,
-                           const char *address, redis_link_event_fn *on_next,
-                           redis_link_received_fn *on_received, redis_link_event_fn *on_lost)
+void tcp_link_init_alone(struct tcp_link *link, struct simulation *simulation, const char *address,
+                         tcp_link_event_fn *on_next, tcp_link_received_fn *on_received,
+                         tcp_link_event_fn *on_lost)
 {
-    *link = (struct redis_link){
+    *link = (struct tcp_link){
         .simulation = simulation,
         .host = sim_host_new(simulation->world, address),
         .timeout.run = on_timeout,
@@ -334,7 +333,7 @@ void redis_link_init_alone(struct redis_link *link, struct simulation *simulatio
     };
 }
 
-void redis_link_done(struct redis_link *link)
+void tcp_link_done(struct tcp_link *link)
 {
     CHECK(link->state == LINK_DOWN);
     sim_world_cancel(link->simulation->world, &link->next);
