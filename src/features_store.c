@@ -1,6 +1,131 @@
-/* Calls the features' hooks for the state machine. */
+/* Binds the state machine to the features: their rows, and their hooks. */
 #include "feature_list.h"
+#include "store/commands/call.h"
 #include "store/feature.h"
+#include "store/values/value_kind.h"
+
+/* ---- rows ---- */
+
+#define SKIP(number, name)
+#define DECLARE_KIND(number, kind) extern const struct value_kind kind;
+#define DECLARE_ROWS(number, rows) extern const struct command_rows rows;
+#define POINTER(number, name) [number] = &(name),
+
+#define DECLARATIONS(name) name##_TABLES(DECLARE_KIND, DECLARE_ROWS)
+#define KINDS(name) name##_TABLES(POINTER, SKIP)
+#define BLOCKS(name) name##_TABLES(SKIP, POINTER)
+
+DECLARATIONS(STORE)
+FEATURES(DECLARATIONS)
+
+const struct command_rows *const call_blocks[CALL_BLOCKS] = {BLOCKS(STORE) FEATURES(BLOCKS)};
+
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Woverride-init"
+const struct value_kind *const value_kinds[VALUE_TYPES] = {[0 ... VALUE_TYPES - 1] = &missing_kind,
+                                                           KINDS(STORE) FEATURES(KINDS)};
+#pragma GCC diagnostic pop
+
+/* ---- hooks ---- */
 
 #define ADDRESS(name) &name##_store_feature,
-[[maybe_unused]] static const struct store_feature *const features[] = {FEATURES(ADDRESS)};
+static const struct store_feature *const features[] = {FEATURES(ADDRESS)};
+
+/* The member of the feature that sets it, or NULL. The compiler reduces this to a constant. */
+#define HOOK(member)                                                                               \
+    ({                                                                                             \
+        typeof_unqual(features[0]->member) hook = NULL;                                            \
+        FOR_EACH_FEATURE(i)                                                                        \
+        {                                                                                          \
+            hook = features[i]->member != NULL ? features[i]->member : hook;                       \
+        }                                                                                          \
+        hook;                                                                                      \
+    })
+
+void features_begin_entry(struct effects *effects)
+{
+    if (HOOK(begin_entry) != NULL) {
+        HOOK(begin_entry)(effects);
+    }
+}
+
+void features_end_entry(struct store *store)
+{
+    if (HOOK(end_entry) != NULL) {
+        HOOK(end_entry)(store);
+    }
+}
+
+void features_before_write(struct store *store, const struct command *command)
+{
+    if (HOOK(before_write) != NULL) {
+        HOOK(before_write)(store, command);
+    }
+}
+
+void features_after_write(struct store *store, const struct command *command,
+                          const struct reply *reply)
+{
+    if (HOOK(after_write) != NULL) {
+        HOOK(after_write)(store, command, reply);
+    }
+}
+
+bool features_append_changes(struct map *map)
+{
+    return HOOK(append_changes) != NULL && HOOK(append_changes)(map);
+}
+
+void features_sort(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    if (HOOK(sort) != NULL) {
+        HOOK(sort)(store, arguments, reply);
+    } else {
+        reply->status = KV_ERR_COMMAND_UNKNOWN;
+    }
+}
+
+void features_match_elements(struct store *store, const struct command *command,
+                             struct reply *reply)
+{
+    if (HOOK(match_elements) != NULL) {
+        HOOK(match_elements)(store, command, reply);
+    } else {
+        reply->status = KV_ERR_COMMAND_UNKNOWN;
+    }
+}
+
+const struct command_row *internal_call_row(int64_t number)
+{
+    return HOOK(internal_call_row) != NULL ? HOOK(internal_call_row)(number) : NULL;
+}
+
+const struct effects_hooks *features_effects(void)
+{
+    return HOOK(effects);
+}
+
+const struct change_stream_hooks *features_change_stream(void)
+{
+    return HOOK(change_stream);
+}
+
+const struct etcd_databases *features_databases(void)
+{
+    return HOOK(databases);
+}
+
+const struct load_hooks *features_load(void)
+{
+    return HOOK(load);
+}
+
+const struct wait_queries *features_waits(void)
+{
+    return HOOK(waits);
+}
+
+const struct catalog_hooks *features_catalog(void)
+{
+    return HOOK(catalog);
+}

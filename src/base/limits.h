@@ -42,6 +42,8 @@ enum {
     LOCAL_REPLY_SIZE_MAX = LIMIT(64 * 1024 * 1024, 32 * 1024),
     /* bytes of entries in one AppendEntries */
     APPEND_SIZE_MAX = 2 * 1024 * 1024,
+    /* bytes of an etcd key to put; a zero byte counts twice */
+    ETCD_KEY_SIZE_MAX = LIMIT(4000, 500),
     /* bytes of a request to etcd's keyspace */
     ETCD_REQUEST_SIZE_MAX = LIMIT(1536 * 1024, 9 * 1024),
     /* Options can raise etcd's limits up to these. */

@@ -8,6 +8,8 @@
 #include "server/feature.h"
 #include "store/feature.h"
 
+#define console_TABLES(TYPE, CALLS)
+
 static const struct store_feature console_store_feature = {};
 
 static const struct cluster_feature console_cluster_feature = {};

@@ -5,12 +5,19 @@
 #include "etcd/etcd_front.h"
 #include "etcd/leader/duties.h"
 #include "etcd/leader/renewals.h"
+#include "etcd/state/calls.h"
+#include "etcd/state/keyspace.h"
 #include "server/feature.h"
 #include "store/feature.h"
 
 extern statistics_rows_fn *const etcd_statistics[SECTION_COUNT];
 
-static const struct store_feature etcd_store_feature = {};
+#define etcd_TABLES(TYPE, CALLS) CALLS(ETCD_IMPORT_CALLS, etcd_import_rows)
+
+static const struct store_feature etcd_store_feature = {
+    .internal_call_row = etcd_call_row,
+    .databases = &etcd_databases,
+};
 
 static const struct cluster_feature etcd_cluster_feature = {
     .stage = etcd_duties_stage,

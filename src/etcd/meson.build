@@ -7,6 +7,7 @@ etcd_state_sources = etcd_state_row_sources + files(
     'state/auth.c',
     'state/auth_changes.c',
     'state/compact.c',
+    'state/databases.c',
     'state/describe.c',
     'state/errors.c',
     'state/keyspace.c',

@@ -6,6 +6,8 @@
 #include "server/feature.h"
 #include "store/feature.h"
 
+#define native_TABLES(TYPE, CALLS)
+
 static const struct store_feature native_store_feature = {};
 
 static const struct cluster_feature native_cluster_feature = {};

@@ -8,6 +8,8 @@
 #include "server/feature.h"
 #include "store/feature.h"
 
+#define redis_TABLES(TYPE, CALLS)
+
 static const struct store_feature redis_store_feature = {};
 
 static const struct cluster_feature redis_cluster_feature = {

@@ -6,6 +6,8 @@
 #include "server/feature.h"
 #include "store/feature.h"
 
+#define scripts_TABLES(TYPE, CALLS) CALLS(FUNCTION_CALLS, function_rows)
+
 static const struct store_feature scripts_store_feature = {};
 
 static const struct cluster_feature scripts_cluster_feature = {

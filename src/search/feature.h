@@ -8,11 +8,20 @@
 #include "search/indexer/linker.h"
 #include "search/indexer/searches.h"
 #include "search/search_front.h"
+#include "search/state/definitions/shared_catalog.h"
 #include "search/state/index/hold.h"
 #include "server/feature.h"
 #include "store/feature.h"
 
-static const struct store_feature search_store_feature = {};
+#define search_TABLES(TYPE, CALLS)                                                                 \
+    TYPE(TYPE_SUGGESTIONS, suggestions_kind)                                                       \
+    CALLS(INDEX_DEFINITION_CALLS, index_definition_rows)                                           \
+    CALLS(SEARCH_CALLS, search_rows)                                                               \
+    CALLS(AGGREGATE_CALLS, aggregate_rows)                                                         \
+    CALLS(INDEX_INFO_CALLS, index_info_rows)                                                       \
+    CALLS(SUGGESTION_CALLS, suggestion_rows)
+
+static const struct store_feature search_store_feature = {.catalog = &catalog_hooks};
 
 static const struct cluster_feature search_cluster_feature = {
     .delays_apply = indexer_delays_apply,

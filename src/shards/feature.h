@@ -9,6 +9,8 @@
 #include "shards/split/split.h"
 #include "store/feature.h"
 
+#define shards_TABLES(TYPE, CALLS)
+
 static const struct store_feature shards_store_feature = {};
 
 static const struct cluster_feature shards_cluster_feature = {

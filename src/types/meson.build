@@ -112,6 +112,7 @@ types_sources = types_row_sources + files(
     'dump/load.c',
     'dump/load_arguments.c',
     'dump/needs.c',
+    'dump/synonym_tree.c',
     'effects/compare.c',
     'effects/effects.c',
     'effects/emitter.c',
@@ -131,6 +132,7 @@ types_sources = types_row_sources + files(
     'regex/regex_characters.c',
     'regex/regex_compile.c',
     'regex/regex_unicode.c',
+    'repair/members.c',
 )
 types_lib = static_library(
     'types',

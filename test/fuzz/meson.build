@@ -34,6 +34,12 @@ endforeach
 # cost time, since the input consists of seeds.
 state_fuzz_args = ['-fno-sanitize=pointer-overflow', '-fno-sanitize-coverage=trace-cmp']
 # The state machine, compiled again with tiny limits: see state/README.md.
+tiny_features = static_library(
+    'tiny_features',
+    '../../src/features_store.c',
+    include_directories: inc,
+    c_args: ['-DKVAPP_TINY=1', '-O2'], # like features_store_lib
+)
 tiny_state = static_library(
     'tiny_state',
     base_sources, store_sources, types_sources, etcd_state_sources, search_state_sources,
@@ -44,6 +50,7 @@ tiny_state = static_library(
     'state/batches.c', 'state/etcd.c', 'state/replicas.c', 'state/replies.c', 'state/scripts.c',
     'state/mirror.c', 'state/search.c', 'state/squeeze.c', 'state/steps.c', 'state/streamed.c',
     include_directories: inc,
+    link_with: tiny_features,
     c_args: ['-DKVAPP_TINY=1'] + (get_option('fuzz') ? state_fuzz_args : []),
     dependencies: [xxhash, openssl, md, math, stemmer, utf8proc],
 )

@@ -13,7 +13,7 @@
 #include "store/commands/internal_call.h"
 #include "store/encoding/command_iterator.h"
 #include "store/executor/executor.h"
-#include "types/effects/effects.h"
+#include "store/feature.h"
 
 #include <limits.h>
 
@@ -124,7 +124,7 @@ void observe_effects(struct kvapp_node *node, size_t limit)
 {
     kv_note_effects(node_kv(node), limit > 0);
     if (limit > 0) {
-        effects_set_limit(kv_store(node_kv(node))->effects, limit);
+        features_effects()->set_limit(kv_store(node_kv(node))->effects, limit);
     }
 }
 

@@ -68,7 +68,7 @@ static struct waited_key *filled_key(const struct wait_queue *queue, const struc
     struct command_keys keys;
     struct slice bytes;
     unsigned type;
-    *ret_count = wait_added_elements(command, &type);
+    *ret_count = features_waits()->added_elements(command, &type);
     if (*ret_count == 0) {
         return NULL;
     }

@@ -317,13 +317,13 @@ struct queued_wait *queued_wait_new(struct kvapp_node *node, uint64_t from,
     wait->id = message->id;
     wait->from = from;
     wait->since_ms = begin_ms(node, from, message);
-    wait->count = wait_taken_elements(&command);
+    wait->count = features_waits()->taken_elements(&command);
     wait->key_count = count;
     wait->cause = NO_CAUSE;
     list_init(&wait->serving);
     buf_append_slice(&wait->command, message->command);
     if (row->waits_for == TYPE_STREAM) {
-        wait->reader = wait_group_reader(buf_slice(&wait->command));
+        wait->reader = features_waits()->group_reader(buf_slice(&wait->command));
     }
     const uint64_t reader_hash = reader_hash_of(wait);
     command_keys_begin(&keys, &command);

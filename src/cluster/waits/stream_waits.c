@@ -146,7 +146,7 @@ static void begin(struct kvapp_node *node, struct stream_wait *wait)
     struct command command;
     struct command_keys keys;
     struct slice key;
-    wait_fix_stream_ids(kv_store(node_kv(node)), buf_slice(&wait->command), &fixed);
+    features_waits()->fix_stream_ids(kv_store(node_kv(node)), buf_slice(&wait->command), &fixed);
     buf_done(&wait->command);
     wait->command = fixed;
     CHECK(command_decode(buf_slice(&wait->command), &command) == 0);
@@ -436,8 +436,8 @@ static void read_again(struct kvapp_node *node, struct stream_wait *wait)
             return;
         }
         enum group_state state;
-        const size_t place =
-            wait_find_stream(kv_store(node_kv(node)), buf_slice(&wait->command), 0, &state);
+        const size_t place = features_waits()->find_stream(kv_store(node_kv(node)),
+                                                           buf_slice(&wait->command), 0, &state);
         if (state == GROUP_HAS_ENTRIES) {
             (void)read_key(node, wait, place);
         }

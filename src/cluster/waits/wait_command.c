@@ -183,8 +183,9 @@ static uint32_t find_key(struct kvapp_node *node, const struct own_wait *wait, u
     CHECK(command_decode(buf_slice(&wait->command), &command) == 0);
     const unsigned type = call_row(command.number)->waits_for;
     if (type == TYPE_STREAM) {
-        return (uint32_t)wait_find_stream(kv_store(node_kv(node)), buf_slice(&wait->command),
-                                          cluster_clock_now_ms(node), ret_state);
+        return (uint32_t)features_waits()->find_stream(kv_store(node_kv(node)),
+                                                       buf_slice(&wait->command),
+                                                       cluster_clock_now_ms(node), ret_state);
     }
     for (command_keys_begin(&keys, &command); place < count; place++) {
         CHECK(command_keys_next(&keys, &key));

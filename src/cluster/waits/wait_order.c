@@ -14,6 +14,7 @@
  * concurrent. So a busy queue never starves another.
  */
 #include "cluster/waits/queued_wait.h"
+#include "store/commands/store.h"
 #include "store/tree/item.h"
 
 /* While moves wait, one entry has at most this many offers in flight, which bounds the search. */
@@ -22,6 +23,28 @@ enum { RIVALS_MAX = 256 };
 static struct slice bytes_of(const struct waited_key *key)
 {
     return slice_of(key->bytes, key->size);
+}
+
+uint64_t wait_element_count(struct store *store, uint8_t database, struct slice key, unsigned type,
+                            bool *ret_is_other)
+{
+    map_select(&store->map, database);
+    struct item room;
+    const struct item *item = map_find(&store->map, key, &room);
+    *ret_is_other = item != NULL && (item->type & ITEM_TYPE) != type;
+    if (item == NULL || *ret_is_other) {
+        return 0;
+    }
+    const struct collection collection = collection_of_item(item, map_expiry_time(&store->map));
+    return elements_count(&collection.elements);
+}
+
+bool wait_has_type(struct store *store, uint8_t database, struct slice key, unsigned type)
+{
+    map_select(&store->map, database);
+    struct item room;
+    const struct item *item = map_find(&store->map, key, &room);
+    return item != NULL && (item->type & ITEM_TYPE) == type;
 }
 
 uint64_t waited_key_count(struct kvapp_node *node, struct waited_key *key)

@@ -21,6 +21,7 @@
 #include "wire/peer_frames/waits.h"
 
 struct kvapp_node;
+struct store;
 
 struct wait_queue {
     struct kvapp_node *node;
@@ -91,5 +92,14 @@ void wait_queue_serve(struct kvapp_node *node);
 uint64_t wait_queue_next_ms(const struct wait_queue *queue);
 /* The node stops. */
 void wait_queue_stop(struct wait_queue *queue);
+
+/* ---- wait_order.c: what a key has now ---- */
+
+/* Returns how many elements the key has. If its value is not of `type` (enum value_type), returns 0
+ * and sets *ret_is_other. */
+uint64_t wait_element_count(struct store *store, uint8_t database, struct slice key, unsigned type,
+                            bool *ret_is_other);
+
+bool wait_has_type(struct store *store, uint8_t database, struct slice key, unsigned type);
 
 #endif

@@ -169,9 +169,9 @@ static void serve_stream(struct kvapp_node *node, struct waited_key *key)
     };
     const struct queued_wait *first = CONTAINER_OF(key->waits.next, struct key_link, link)->wait;
     uint64_t pause_ms;
-    enum group_state state =
-        wait_group_state(kv_store(node_kv(node)), &first->reader, slice_of(key->bytes, key->size),
-                         cluster_clock_now_ms(node), &pause_ms);
+    enum group_state state = features_waits()->group_state(kv_store(node_kv(node)), &first->reader,
+                                                           slice_of(key->bytes, key->size),
+                                                           cluster_clock_now_ms(node), &pause_ms);
     if (state == GROUP_HAS_NOTHING && waited_key_expect(node, key) > 0) {
         state = GROUP_HAS_ENTRIES;
     }
@@ -255,7 +255,8 @@ static bool finds_something(struct kvapp_node *node, const struct command *comma
         return true;
     }
     if (row->waits_for == TYPE_STREAM) {
-        return wait_can_read_group(kv_store(node_kv(node)), bytes, cluster_clock_now_ms(node));
+        return features_waits()->can_read_group(kv_store(node_kv(node)), bytes,
+                                                cluster_clock_now_ms(node));
     }
     size_t left = command_waited_keys(command);
     for (command_keys_begin(&keys, command); left > 0 && command_keys_next(&keys, &key); left--) {

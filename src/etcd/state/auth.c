@@ -10,7 +10,7 @@
 
 const struct items *auth_items(const struct map *map)
 {
-    return layout_items(map, ETCD_AUTH_DATABASE);
+    return map_items(map, ETCD_AUTH_DATABASE);
 }
 
 uint64_t auth_digest(const struct map *map)
@@ -174,7 +174,7 @@ struct checked_user {
 /* Skips all keys that one permission covers, so a lease with many keys takes no longer. */
 static bool permits_lease(const struct checked_user *checked, int64_t id)
 {
-    const struct items *leases = layout_items(checked->map, ETCD_LEASES_DATABASE);
+    const struct items *leases = map_items(checked->map, ETCD_LEASES_DATABASE);
     struct buf behind = {0};
     struct span found = {0};
     bool is_permitted = true;

@@ -106,4 +106,7 @@ bool auth_permits_request(const struct items *auth, struct slice user, enum etcd
 enum etcd_error auth_check_call(const struct map *map, struct slice caller, enum etcd_kind kind,
                                 struct slice request);
 
+/* The `restore_root` of struct etcd_databases. */
+void auth_restore_root(struct map *map, struct slice name, struct slice hash, struct buf *scratch);
+
 #endif

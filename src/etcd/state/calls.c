@@ -66,7 +66,7 @@ enum {
 static const struct call calls[ETCD_CALL_END - ETCD_CALL_FIRST] = {CALLS(CALL_ROW)};
 static call_function *const functions[ETCD_CALL_END - ETCD_CALL_FIRST] = {CALLS(CALL_FUNCTION)};
 
-const struct command_row *internal_call_row(int64_t number)
+const struct command_row *etcd_call_row(int64_t number)
 {
     const bool exists = number >= ETCD_CALL_FIRST && number < ETCD_CALL_END;
     return exists ? &calls[number - ETCD_CALL_FIRST].row : NULL;
@@ -87,7 +87,7 @@ enum etcd_call_number etcd_call_for(enum etcd_kind kind, const struct etcd_summa
 
 struct command etcd_call_head(enum etcd_call_number number, uint64_t random)
 {
-    struct command call = command_call(internal_call_row(number), 0, slice_of(NULL, 0));
+    struct command call = command_call(etcd_call_row(number), 0, slice_of(NULL, 0));
     call.last = number == ETCD_CALL_LEASE_GRANT ? (int64_t)random : 0;
     return call;
 }
@@ -125,7 +125,7 @@ static uint64_t kept_by_put(const struct map *map, struct slice request)
         return put.ignore_value ? ETCD_REQUEST_SIZE_MAX : 0;
     }
     struct item room;
-    const struct item *item = items_get(layout_items(map, ETCD_KEYS_DATABASE), put.key, &room);
+    const struct item *item = items_get(map_items(map, ETCD_KEYS_DATABASE), put.key, &room);
     return item == NULL ? 0 : item->value.size;
 }
 

@@ -70,4 +70,7 @@ struct etcd_reply {
  * unknown lease is no error: its response has the id and no TTL. */
 struct etcd_reply etcd_reply_decode(struct slice data);
 
+/* Returns the row of the call with this number, or NULL. */
+const struct command_row *etcd_call_row(int64_t number);
+
 #endif

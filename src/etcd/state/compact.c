@@ -21,7 +21,7 @@ enum {
 static bool change_at(const struct map *map, uint64_t rank, struct item_place *ret_place,
                       struct change *ret_change)
 {
-    const struct items *changes = layout_items(map, ETCD_CHANGES_DATABASE);
+    const struct items *changes = map_items(map, ETCD_CHANGES_DATABASE);
     if (rank >= items_count(changes)) {
         return false;
     }
@@ -123,7 +123,7 @@ int64_t etcd_revision_before(const struct map *map, uint64_t time_ms)
 {
     int64_t revision = 0;
     uint64_t low = 0;
-    uint64_t high = items_count(layout_items(map, ETCD_CHANGES_DATABASE));
+    uint64_t high = items_count(map_items(map, ETCD_CHANGES_DATABASE));
     while (low < high) {
         const uint64_t middle = low + (high - low) / 2;
         struct item_place place;

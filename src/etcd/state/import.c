@@ -9,8 +9,8 @@
 #include "etcd/state/calls.h"
 #include "etcd/state/execute.h"
 #include "etcd/state/view.h"
+#include "store/commands/call.h"
 #include "store/encoding/reply_value.h"
-#include "store/records/etcd_import.h"
 #include "store/values/links.h"
 
 #include <inttypes.h>
@@ -19,7 +19,7 @@
 
 enum { SCANNED_MAX = 512 };
 
-/* Leaves room for all later revisions: see etcd_item_is_sound. */
+/* Leaves room for all later revisions: see item_is_sound in databases.c. */
 static const int64_t REVISION_MAX = INT64_MAX / 4;
 
 /* ---- pairs ---- */
@@ -399,11 +399,6 @@ static void restart_lease(struct map *map, int64_t id)
     if (etcd_lease_find(map, id, &lease)) {
         lease_import(map, id, (uint64_t)lease.ttl);
     }
-}
-
-void etcd_import_skip(struct map *map, int64_t revision)
-{
-    etcd_continue_restored(map, revision);
 }
 
 void etcd_import_end(struct map *map)

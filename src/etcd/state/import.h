@@ -43,6 +43,7 @@
 #define ETCD_STATE_IMPORT_H
 
 #include "base/bytes.h"
+#include "store/encoding/command.h"
 
 struct map;
 
@@ -79,5 +80,12 @@ const char *etcd_import_flaw(struct slice key_value, int64_t revision);
 void etcd_import_remove_receipt(struct map *map);
 
 bool etcd_import_holds_lease(const struct map *map, int64_t id);
+
+/* Members of struct etcd_databases. */
+bool etcd_import_would_undo(const struct command *call);
+void etcd_import_end(struct map *map);
+void etcd_import_hold_leases(struct map *map);
+void etcd_import_release_lease(struct map *map, struct slice id);
+void etcd_import_release_leases(struct map *map);
 
 #endif

@@ -20,13 +20,13 @@ int64_t etcd_compacted(const struct map *map)
 struct etcd_sizes etcd_sizes(const struct map *map)
 {
     struct etcd_sizes sizes = {
-        .keys = items_count(layout_items(map, ETCD_KEYS_DATABASE)),
-        .changes_bytes = items_memory(layout_items(map, ETCD_CHANGES_DATABASE)),
-        .history_bytes = items_memory(layout_items(map, ETCD_HISTORY_DATABASE)) +
-                         items_memory(layout_items(map, ETCD_CHANGES_DATABASE)),
+        .keys = items_count(map_items(map, ETCD_KEYS_DATABASE)),
+        .changes_bytes = items_memory(map_items(map, ETCD_CHANGES_DATABASE)),
+        .history_bytes = items_memory(map_items(map, ETCD_HISTORY_DATABASE)) +
+                         items_memory(map_items(map, ETCD_CHANGES_DATABASE)),
     };
     for (unsigned i = ETCD_KEYS_DATABASE; i <= ETCD_FACTS_DATABASE; i++) {
-        sizes.bytes += items_memory(layout_items(map, i));
+        sizes.bytes += items_memory(map_items(map, i));
     }
     return sizes;
 }
@@ -34,22 +34,8 @@ struct etcd_sizes etcd_sizes(const struct map *map)
 /* The first change or Compact stores the facts. Before that, only leases can exist. */
 bool etcd_is_used(const struct map *map)
 {
-    return items_count(layout_items(map, ETCD_FACTS_DATABASE)) > 0 ||
-           items_count(layout_items(map, ETCD_LEASES_DATABASE)) > 0;
-}
-
-bool etcd_item_is_sound(unsigned database, struct slice key, struct slice value,
-                        const struct item_facts *facts)
-{
-    const uint64_t revision_max = INT64_MAX / 2;
-    if (database == ETCD_FACTS_DATABASE &&
-        (value.size != FACTS_SIZE || get_u64(value.data) > revision_max)) {
-        return false;
-    }
-    return (database != ETCD_KEYS_DATABASE || layout_key_fits(key)) &&
-           value.size <= ETCD_LARGE_REQUEST_SIZE_MAX + LEASE_SIZE_MAX && facts->create >= 1 &&
-           facts->create <= facts->modify && facts->modify <= revision_max && facts->version >= 1 &&
-           facts->version - 1 <= facts->modify - facts->create && facts->expires_ms == 0;
+    return items_count(map_items(map, ETCD_FACTS_DATABASE)) > 0 ||
+           items_count(map_items(map, ETCD_LEASES_DATABASE)) > 0;
 }
 
 void etcd_changes_begin(struct etcd_changes *changes, const struct map *map, int64_t revision,

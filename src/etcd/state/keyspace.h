@@ -9,9 +9,9 @@
 #define ETCD_STATE_KEYSPACE_H
 
 #include "base/bytes.h"
+#include "store/kv/etcd_databases.h"
 #include "store/tree/elements.h"
 
-struct item_facts;
 struct map;
 
 /* Returns the newest revision. That of an unused keyspace is 1. Any entry may change it. */
@@ -42,10 +42,6 @@ struct etcd_sizes etcd_sizes(const struct map *map);
 
 /* Whether the map contains any item of the keyspace. */
 bool etcd_is_used(const struct map *map);
-
-/* Whether an item that was loaded from a snapshot into one of the keyspace's databases is valid. */
-bool etcd_item_is_sound(unsigned database, struct slice key, struct slice value,
-                        const struct item_facts *facts);
 
 /* For a state restored from a backup: advances the keyspace to `revision`, or by a billion if it
  * has already reached `revision`, and compacts up to there. This cancels every earlier watch. */
@@ -120,5 +116,9 @@ bool etcd_leases_next(struct etcd_lease_walk *walk, struct etcd_lease *ret_lease
 void etcd_lease_keys_begin(struct etcd_lease_walk *walk, const struct map *map, int64_t id,
                            struct slice after);
 bool etcd_lease_keys_next(struct etcd_lease_walk *walk, struct slice *ret_key);
+
+/* ---- for the core: databases.c ---- */
+
+extern const struct etcd_databases etcd_databases;
 
 #endif

@@ -46,7 +46,7 @@ struct keyspace keyspace_of(const struct map *map)
 {
     struct keyspace keyspace = {.map = map, .revision = 1, .compacted = -1};
     struct item room;
-    const struct item *item = items_get(layout_items(map, ETCD_FACTS_DATABASE), facts_key(), &room);
+    const struct item *item = items_get(map_items(map, ETCD_FACTS_DATABASE), facts_key(), &room);
     if (item != NULL) {
         struct reader reader = reader_of(item->value);
         keyspace.revision = (int64_t)reader_u64(&reader);
@@ -66,13 +66,6 @@ void keyspace_save(const struct keyspace *keyspace, struct map *map)
 }
 
 /* ---- items ---- */
-
-const struct items *layout_items(const struct map *map, unsigned database)
-{
-    static const struct items none = {
-        .elements = {.is_sorted = true, .has_values = true, .has_items = true}};
-    return database < map->database_count ? &map->databases[database].items : &none;
-}
 
 const struct item *layout_locate(struct map *map, unsigned database, struct slice key,
                                  struct item_place *ret_place)
@@ -166,7 +159,7 @@ struct pair pair_of(struct slice key, const struct item *item)
 bool pair_find(const struct map *map, struct slice key, int64_t revision, struct pair *ret_pair)
 {
     struct item room;
-    const struct item *item = items_get(layout_items(map, ETCD_KEYS_DATABASE), key, &room);
+    const struct item *item = items_get(map_items(map, ETCD_KEYS_DATABASE), key, &room);
     if (item != NULL && (int64_t)item->facts.modify <= revision) {
         *ret_pair = pair_of(key, item);
         return true;
@@ -177,7 +170,7 @@ bool pair_find(const struct map *map, struct slice key, int64_t revision, struct
 bool pair_find_older(const struct map *map, struct slice key, int64_t revision,
                      struct pair *ret_pair)
 {
-    const struct items *history = layout_items(map, ETCD_HISTORY_DATABASE);
+    const struct items *history = map_items(map, ETCD_HISTORY_DATABASE);
     struct key_room key_room;
     struct elements_place place;
     struct item room;
@@ -289,14 +282,14 @@ void change_seek(const struct map *map, int64_t revision, uint64_t sub,
                  struct elements_place *ret_place)
 {
     uint8_t room[CHANGE_KEY_SIZE_MAX];
-    items_seek(layout_items(map, ETCD_CHANGES_DATABASE),
+    items_seek(map_items(map, ETCD_CHANGES_DATABASE),
                change_key(revision < 0 ? 0 : revision, sub, room), ret_place);
 }
 
 bool change_next(const struct map *map, struct elements_place *place, struct change *ret_change)
 {
     struct item room;
-    const struct item *item = items_next(layout_items(map, ETCD_CHANGES_DATABASE), place, &room);
+    const struct item *item = items_next(map_items(map, ETCD_CHANGES_DATABASE), place, &room);
     if (item != NULL) {
         *ret_change = change_of(item);
     }

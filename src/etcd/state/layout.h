@@ -23,6 +23,7 @@
 
 #include "etcd/state/keyspace.h"
 #include "etcd/state/request.h"
+#include "store/kv/etcd_databases.h"
 #include "store/values/map.h"
 
 enum { FACTS_SIZE = 24, LEASE_SIZE_MAX = 10 /* bytes before a value */ };
@@ -46,9 +47,6 @@ static inline bool keyspace_is_loading(const struct keyspace *keyspace)
 
 /* ---- items ---- */
 
-/* Returns the items of a database, even if it has not been created yet. */
-const struct items *layout_items(const struct map *map, unsigned database);
-
 /* Selects the database, and finds the key in it for a write. Returns its item, or NULL. */
 const struct item *layout_locate(struct map *map, unsigned database, struct slice key,
                                  struct item_place *ret_place);
@@ -62,11 +60,6 @@ void layout_remove(struct map *map, unsigned database, struct slice key);
 
 /* Whether the key is short enough for HISTORY: see ETCD_KEY_SIZE_MAX. */
 bool layout_key_fits(struct slice key);
-
-/* Room for a key of an item, or for a bound to search for. */
-struct key_room {
-    uint8_t bytes[2 * (ETCD_KEY_SIZE_MAX + 1) + 10];
-};
 
 /* Copies a key of the keyspace out of the map, because writes move it. */
 struct slice layout_copy_key(struct slice key, struct key_room *room);

@@ -25,7 +25,7 @@ static const struct slice nothing = {0};
 
 static const struct items *items_of(const struct map *map)
 {
-    return layout_items(map, ETCD_LEASES_DATABASE);
+    return map_items(map, ETCD_LEASES_DATABASE);
 }
 
 static uint64_t number_at(const uint8_t *at)

@@ -82,7 +82,7 @@ static void begin_counting(struct listing *listing, const struct keyspace *keysp
         listing->phase = LISTING_DONE;
         return;
     }
-    const struct elements *changes = &layout_items(keyspace->map, ETCD_CHANGES_DATABASE)->elements;
+    const struct elements *changes = &map_items(keyspace->map, ETCD_CHANGES_DATABASE)->elements;
     struct elements_place place;
     change_seek(keyspace->map, listing->revision + 1, 0, &place);
     if (elements_count(changes) - elements_rank(changes, &place) <= newest) {

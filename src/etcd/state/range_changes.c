@@ -36,7 +36,7 @@ struct stretch {
 
 static struct stretch changes_between(const struct map *map, int64_t first, int64_t last)
 {
-    const struct items *items = layout_items(map, ETCD_CHANGES_DATABASE);
+    const struct items *items = map_items(map, ETCD_CHANGES_DATABASE);
     uint8_t room[CHANGE_KEY_SIZE_MAX];
     const uint64_t rank = items_rank(items, change_key(first, 0, room));
     return (struct stretch){items, rank,
@@ -45,14 +45,14 @@ static struct stretch changes_between(const struct map *map, int64_t first, int6
 
 static struct stretch current_versions(const struct map *map, struct span span)
 {
-    const struct items *items = layout_items(map, ETCD_KEYS_DATABASE);
+    const struct items *items = map_items(map, ETCD_KEYS_DATABASE);
     return (struct stretch){items, items_rank(items, span.key), view_count_newest(map, span)};
 }
 
 /* Leaves out the versions of the first key that ended before revision `first`. */
 static struct stretch older_versions(const struct map *map, struct span span, int64_t first)
 {
-    const struct items *items = layout_items(map, ETCD_HISTORY_DATABASE);
+    const struct items *items = map_items(map, ETCD_HISTORY_DATABASE);
     struct key_room room;
     const uint64_t rank = items_rank(items, history_key(span.key, first, &room));
     uint64_t end = items_count(items);

@@ -10,7 +10,6 @@
 #include "etcd/state/errors.h"
 
 enum {
-    ETCD_KEY_SIZE_MAX = LIMIT(4000, 500),  /* bytes of a key to put; a zero byte counts twice */
     ETCD_OPERATIONS_MAX = LIMIT(128, 8),   /* compares, and operations of each branch of a Txn */
     ETCD_TXN_WRITES_MAX = LIMIT(4096, 16), /* puts and deletes of a Txn with all nested ones */
 };

@@ -4,7 +4,7 @@
 
 const struct items *etcd_current_keys(const struct map *map)
 {
-    return layout_items(map, ETCD_KEYS_DATABASE);
+    return map_items(map, ETCD_KEYS_DATABASE);
 }
 
 struct etcd_version etcd_version_of(const struct item *item)
@@ -43,7 +43,7 @@ bool etcd_version_find(const struct map *map, struct slice key, int64_t revision
         *ret_version = etcd_version_of(item);
         return true;
     }
-    const struct items *history = layout_items(map, ETCD_HISTORY_DATABASE);
+    const struct items *history = map_items(map, ETCD_HISTORY_DATABASE);
     const int64_t newest = etcd_revision(map);
     struct key_room key_room;
     struct etcd_version older;

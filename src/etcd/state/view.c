@@ -5,7 +5,7 @@ enum { WORK_OF_HISTORY = 16 }; /* for two searches */
 static void seek_older(struct view *view, struct slice key, int64_t until)
 {
     struct key_room room;
-    items_seek(layout_items(view->map, ETCD_HISTORY_DATABASE), history_key(key, until, &room),
+    items_seek(map_items(view->map, ETCD_HISTORY_DATABASE), history_key(key, until, &room),
                &view->older);
     view->older_key = slice_of(NULL, 0);
 }
@@ -23,7 +23,7 @@ void view_begin(struct view *view, const struct keyspace *keyspace, struct span 
     if (span_is_one_key(span)) {
         return;
     }
-    const struct elements *keys = &layout_items(view->map, ETCD_KEYS_DATABASE)->elements;
+    const struct elements *keys = &map_items(view->map, ETCD_KEYS_DATABASE)->elements;
     const struct slice first = goes_on ? after : span.key;
     struct element skipped;
     if (elements_find(keys, first, &view->newest) && goes_on) {
@@ -40,7 +40,7 @@ static struct slice peek_older(struct view *view)
     struct item room;
     if (view->older_key.size == 0) {
         const struct item *item =
-            items_at(layout_items(view->map, ETCD_HISTORY_DATABASE), &view->older, &room);
+            items_at(map_items(view->map, ETCD_HISTORY_DATABASE), &view->older, &room);
         if (item != NULL) {
             view->older_key = history_key_read(item->key, &view->older_room);
         }
@@ -65,7 +65,7 @@ static enum view_step find_version(const struct view *view, struct slice key,
 
 enum view_step view_next(struct view *view, struct pair *ret_pair)
 {
-    const struct items *keys = layout_items(view->map, ETCD_KEYS_DATABASE);
+    const struct items *keys = map_items(view->map, ETCD_KEYS_DATABASE);
     struct item room;
     view->work++;
     if (view->is_over) {
@@ -99,7 +99,7 @@ enum view_step view_next(struct view *view, struct pair *ret_pair)
 
 uint64_t view_count_newest(const struct map *map, struct span span)
 {
-    const struct elements *keys = &layout_items(map, ETCD_KEYS_DATABASE)->elements;
+    const struct elements *keys = &map_items(map, ETCD_KEYS_DATABASE)->elements;
     struct elements_place place;
     const bool has_first = elements_find(keys, span.key, &place);
     if (span_is_one_key(span)) {

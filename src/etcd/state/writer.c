@@ -157,7 +157,7 @@ static void restore(struct map *map, struct slice key, int64_t revision)
     struct item room;
     struct key_room key_room;
     struct item_place place;
-    const int64_t lease = lease_of(items_get(layout_items(map, ETCD_KEYS_DATABASE), key, &room));
+    const int64_t lease = lease_of(items_get(map_items(map, ETCD_KEYS_DATABASE), key, &room));
     const struct item *old =
         layout_locate(map, ETCD_HISTORY_DATABASE, history_key(key, revision, &key_room), &place);
     move_to_lease(map, key, lease, lease_of(old));

@@ -19,6 +19,7 @@
 #include "server/connections/front.h"
 #include "store/commands/call.h"
 #include "store/encoding/command_iterator.h"
+#include "types/dump/dump.h"
 #include "wire/peer_frames/forward.h"
 #include "wire/peer_frames/script_request.h"
 

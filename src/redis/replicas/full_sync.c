@@ -4,7 +4,6 @@
 #include "io/task.h"
 #include "redis/replicas/stream.h"
 #include "server/connections/front.h"
-#include "store/kv/beyond_rdb.h"
 #include "types/dump/dump.h"
 #include "types/dump/dump_file.h"
 
@@ -101,7 +100,7 @@ static void write_file(struct task *task)
         copy->needs = dump_file_survey(&copy->file, &copy->losses);
     }
     if (copy->options.is_rdb_only && !copy->options.omits_keys) {
-        beyond_rdb_add_losses(copy->file.map, &copy->losses);
+        dump_file_add_losses(copy->file.map, &copy->losses);
     }
     copy->result = losses_count_unaccepted(&copy->losses) > 0 ? COPY_REFUSED : COPY_ACCEPTED;
     if (copy->result == COPY_REFUSED || !task_wait(task)) {

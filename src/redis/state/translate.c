@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/number.h"
 #include "base/pause.h"
+#include "types/dump/dump.h"
 
 bool redis_translate(const struct command_row *row, const struct resp_request *request,
                      const struct translation_context *context, const struct resp_writer *writer,

@@ -10,18 +10,15 @@ enum { REQUEST_SIZE_MAX = 3 * COMMAND_SIZE_MAX };
 /* ---- rows ---- */
 
 /* Most drawn rows are rejected, so command_rows_at would take half of the fuzzer's time. */
-#define TABLE_BLOCK(block, rows) [block] = &(rows),
-static const struct command_rows *const files[] = {CALL_BLOCKS(TABLE_BLOCK)};
-
 static size_t row_count(size_t file)
 {
-    return files[file] == NULL ? 0 : files[file]->count;
+    return call_blocks[file] == NULL ? 0 : call_blocks[file]->count;
 }
 
 static const struct command_row *any_row(struct generator *generator)
 {
     size_t count = 0;
-    for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {
+    for (size_t i = 0; i < CALL_BLOCKS; i++) {
         count += row_count(i);
     }
     size_t index = generate_below(generator, count);
@@ -29,7 +26,7 @@ static const struct command_row *any_row(struct generator *generator)
     for (; index >= row_count(file); file++) {
         index -= row_count(file);
     }
-    return &files[file]->rows[index];
+    return &call_blocks[file]->rows[index];
 }
 
 /* Returns how often a row is chosen, in eighths. Keys must grow faster than they are deleted. */

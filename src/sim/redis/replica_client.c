@@ -15,6 +15,7 @@
 #include "store/kv/kv.h"
 #include "store/records/source.h"
 #include "types/dump/needs.h"
+#include "types/effects/effects.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -64,7 +65,7 @@ static bool intercept(void *state, const struct client_entry *entry)
     const struct source source = source_of(kv_map(reference));
     struct buf *bytes = expected_bytes(client, source.id);
     if (bytes != NULL) {
-        buf_append_slice(bytes, kv_last_effects(reference));
+        buf_append_slice(bytes, effects_bytes(kv_store(reference)->effects));
         if (source.written_revision == kv_revision(reference)) {
             buf_print(bytes, "*1\r\n$4\r\nPING\r\n");
         }

@@ -13,27 +13,20 @@
 #include "store/records/settings.h"
 #include "store/slots/shared_items.h"
 #include "store/users/user.h"
-#include "types/dump/load.h"
 
 #include <strings.h>
 
-/* The rows of each file. Its place here is the block of its calls: the hundreds of their numbers.
- */
-#define TABLE_BLOCK(block, rows) [block] = &(rows),
-static const struct command_rows *const files[] = {CALL_BLOCKS(TABLE_BLOCK)};
-
-enum { FILES = sizeof files / sizeof files[0], NUMBERS_PER_FILE = 100 };
-
-STATIC_CHECK(FILES *NUMBERS_PER_FILE <= UINT16_MAX, "a row has room for its number");
+STATIC_CHECK(CALL_BLOCKS *CALLS_PER_BLOCK <= UINT16_MAX, "a row has room for its number");
 
 const struct command_row *call_row(int64_t number)
 {
-    const struct command_rows *file =
-        number > 0 && number < FILES * NUMBERS_PER_FILE ? files[number / NUMBERS_PER_FILE] : NULL;
+    const struct command_rows *file = number > 0 && number < CALL_BLOCKS * CALLS_PER_BLOCK
+                                          ? call_blocks[number / CALLS_PER_BLOCK]
+                                          : NULL;
     if (file == NULL) {
         return internal_call_row(number);
     }
-    const size_t place = (size_t)(number % NUMBERS_PER_FILE) - 1;
+    const size_t place = (size_t)(number % CALLS_PER_BLOCK) - 1;
     if (place < file->count && file->rows[place].number == number) {
         return &file->rows[place]; /* The rows of most files have the order of their numbers. */
     }
@@ -71,10 +64,10 @@ bool call_stores_producer_ids(const struct command_row *row, int64_t number, uin
 
 const struct command_row *call_at(size_t index)
 {
-    for (size_t file = 1; file < FILES; file++) {
-        for (size_t i = 0; files[file] != NULL && i < files[file]->count; i++) {
-            if (files[file]->rows[i].number != 0 && index-- == 0) {
-                return &files[file]->rows[i];
+    for (size_t block = 1; block < CALL_BLOCKS; block++) {
+        for (size_t i = 0; call_blocks[block] != NULL && i < call_blocks[block]->count; i++) {
+            if (call_blocks[block]->rows[i].number != 0 && index-- == 0) {
+                return &call_blocks[block]->rows[i];
             }
         }
     }
@@ -86,9 +79,9 @@ const struct command_row *command_row_named(struct slice name)
     if (name.size == 0 || name.size >= sizeof((struct command_row *)0)->name) {
         return NULL;
     }
-    for (size_t file = 1; file < FILES; file++) {
-        for (size_t i = 0; files[file] != NULL && i < files[file]->count; i++) {
-            const struct command_row *row = &files[file]->rows[i];
+    for (size_t block = 1; block < CALL_BLOCKS; block++) {
+        for (size_t i = 0; call_blocks[block] != NULL && i < call_blocks[block]->count; i++) {
+            const struct command_row *row = &call_blocks[block]->rows[i];
             if (row->name[name.size] == '\0' && row->name[name.size - 1] != '\0' &&
                 strncasecmp(row->name, (const char *)name.data, name.size) == 0) {
                 return row;
@@ -114,9 +107,9 @@ const struct command_row *command_row_of(struct slice name, struct slice subcomm
 
 const struct command_rows *command_rows_at(size_t index)
 {
-    for (size_t file = 1; file < FILES; file++) {
-        if (files[file] != NULL && index-- == 0) {
-            return files[file];
+    for (size_t block = 1; block < CALL_BLOCKS; block++) {
+        if (call_blocks[block] != NULL && index-- == 0) {
+            return call_blocks[block];
         }
     }
     return NULL;
@@ -125,8 +118,8 @@ const struct command_rows *command_rows_at(size_t index)
 size_t command_rows_count(void)
 {
     size_t count = 0;
-    for (size_t file = 1; file < FILES; file++) {
-        count += files[file] != NULL;
+    for (size_t block = 1; block < CALL_BLOCKS; block++) {
+        count += call_blocks[block] != NULL;
     }
     return count;
 }

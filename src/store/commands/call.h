@@ -9,23 +9,12 @@
 #ifndef STORE_COMMANDS_CALL_H
 #define STORE_COMMANDS_CALL_H
 
+#include "store/commands/call_numbers.h"
 #include "store/encoding/command_row.h"
 #include "store/values/value_types.h"
 
-/* The files that have rows, each with its block of numbers. Block 40 is that of internal_call.h. */
-/* clang-format off */
-#define CALL_BLOCKS(CALLS) \
-    VALUE_TYPE_TABLE(TABLE_SKIP, CALLS) \
-    CALLS(2, keyspace_rows) CALLS(9, blocking_rows) CALLS(11, user_rows) CALLS(14, key_rows) \
-    CALLS(15, expiry_rows) CALLS(16, scan_rows) CALLS(17, range_rows) CALLS(23, function_rows) \
-    CALLS(26, dump_rows) CALLS(27, backup_rows) CALLS(28, setting_rows) CALLS(29, follow_rows) \
-    CALLS(30, source_rows) CALLS(31, etcd_import_rows) CALLS(32, trust_rows) \
-    CALLS(33, shard_rows) CALLS(46, index_definition_rows) CALLS(47, search_rows) \
-    CALLS(48, aggregate_rows) CALLS(49, index_info_rows)
-/* clang-format on */
-
-#define TABLE_ROWS(block, rows) extern const struct command_rows rows;
-CALL_BLOCKS(TABLE_ROWS)
+/* The table of each block, or NULL. src/features_store.c defines the array. */
+extern const struct command_rows *const call_blocks[CALL_BLOCKS];
 
 /* Returns the table at a zero-based index, or NULL past the last one. */
 const struct command_rows *command_rows_at(size_t index);
@@ -67,6 +56,12 @@ static inline const char *command_name(const struct command *command)
     return row != NULL ? row->name : operation_name(command->operation);
 }
 
+static inline bool command_is_bitop(const struct command *command)
+{
+    return command->operation == OPERATION_CALL &&
+           (command->number == BITOP_NUMBER || command->number == BITOP_NEWER_NUMBER);
+}
+
 /* Returns the number for a call of the row with these arguments. `level` is the feature level that
  * the cluster uses, or 0 if it is not known. */
 uint16_t call_number(const struct command_row *row, struct reader arguments, uint32_t level);
@@ -103,8 +98,6 @@ uint32_t encoded_command_level(struct slice bytes);
 
 /* As command_level, for the encoded commands of a batch. */
 uint32_t commands_level(struct slice commands);
-
-enum { SWAPDB_NUMBER = 201, EVICT_NUMBER = 207 }; /* of the rows of SWAPDB and KV.EVICT */
 
 /* The database of the command's target: RENAME and COPY can name a different one from the key's. */
 uint8_t command_target_database(const struct command *command);

@@ -12,9 +12,14 @@
 #ifndef STORE_COMMANDS_INTERNAL_CALL_H
 #define STORE_COMMANDS_INTERNAL_CALL_H
 
+#include "store/commands/call_numbers.h"
 #include "store/encoding/command_row.h"
+#include "store/feature.h"
 
-enum { INTERNAL_CALL_FIRST = 4001, INTERNAL_CALL_END = 4013 };
+enum {
+    INTERNAL_CALL_FIRST = INTERNAL_CALLS * CALLS_PER_BLOCK + 1,
+    INTERNAL_CALL_END = INTERNAL_CALL_FIRST + 12
+};
 
 struct internal_call {
     struct slice request;
@@ -29,9 +34,6 @@ static inline bool command_is_internal(const struct command *command)
     return command_is_call(command->operation) && command->number >= INTERNAL_CALL_FIRST &&
            command->number < INTERNAL_CALL_END;
 }
-
-/* Returns the row of the internal call with this number, or NULL. */
-const struct command_row *internal_call_row(int64_t number);
 
 static inline struct internal_call internal_call_read(struct reader *reader)
 {

@@ -8,6 +8,7 @@
 #include "store/commands/call.h"
 #include "store/commands/operations.h"
 #include "store/commands/rendering.h"
+#include "store/feature.h"
 #include "store/records/settings.h"
 #include "store/slots/ownership.h"
 #include "store/values/victims.h"
@@ -259,7 +260,7 @@ static const struct command_row rows[] = {
      .translate = translate_randomkey,
      .render = render_value},
     {.name = "sort",
-     .number = 203,
+     .number = SORT_NUMBER,
      .level = LEVEL_COLLECTIONS,
      .newer = {.number = 211, .level = 9, .is_needed = stores_long_key},
      .arity = -2,
@@ -275,9 +276,9 @@ static const struct command_row rows[] = {
                "[ALPHA:sorting] [STORE destination]",
      .event = "sortstore",
      .categories = "set sortedset list dangerous",
-     .execute = ON_SERVER(execute_sort)},
+     .execute = ON_SERVER(features_sort)},
     {.name = "sort_ro",
-     .number = 204,
+     .number = SORT_RO_NUMBER,
      .level = LEVEL_COLLECTIONS,
      .newer = {.number = 212, .level = 9},
      .arity = -2,
@@ -290,7 +291,7 @@ static const struct command_row rows[] = {
      .syntax = "key [BY pattern:keys] [LIMIT {offset count}] [GET pattern:keys]... [ASC | DESC] "
                "[ALPHA:sorting]",
      .categories = "set sortedset list dangerous",
-     .execute = ON_SERVER(execute_sort)},
+     .execute = ON_SERVER(features_sort)},
     {.name = "swapdb",
      .number = SWAPDB_NUMBER,
      .level = 3,

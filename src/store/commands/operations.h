@@ -43,11 +43,6 @@ uint64_t batch_skip(const struct command *guard, struct command_iterator *comman
 /* Executes a command by the function of its row. */
 void call_execute(struct store *store, const struct command *command, struct reply *reply);
 
-/* ---- sort.c ---- */
-
-/* Executes SORT and SORT_RO, whose rows are in keyspace.c. */
-void execute_sort(struct store *store, struct reader *arguments, struct reply *reply);
-
 /* ---- string.c ---- */
 
 void string_put(struct store *store, const struct command *command, struct reply *reply);
@@ -100,16 +95,6 @@ void range_match(struct store *store, const struct command *command, struct repl
 void keyspace_clear(struct store *store, const struct command *command, struct reply *reply);
 void keyspace_count(struct store *store, const struct command *command, struct reply *reply);
 void keyspace_random(struct store *store, const struct command *command, struct reply *reply);
-
-/* ---- hash.c ---- */
-
-/* Puts the value of a field that exists: an outline_function (executor/outline.h). */
-void put_outlined_field(struct store *store, struct slice key, struct slice name);
-
-/* ---- collection_scan.c ---- */
-
-/* MATCH with a target: a page of a collection's elements. */
-void collection_match(struct store *store, const struct command *command, struct reply *reply);
 
 /* ---- operations.c: what several operations need ---- */
 

@@ -6,6 +6,7 @@
 #include "store/commands/operations.h"
 #include "store/commands/rendering.h"
 #include "store/executor/drain.h"
+#include "store/feature.h"
 
 enum { PAGE_SIZE_MAX = LIMIT(FRAME_SIZE_MAX / 2, 6 * 1024) };
 
@@ -140,7 +141,7 @@ static bool has_wanted_type(const struct store *store, const struct command *mat
 void range_match(struct store *store, const struct command *command, struct reply *reply)
 {
     if (command_has_target(command)) {
-        collection_match(store, command, reply);
+        features_match_elements(store, command, reply);
         return;
     }
     uint64_t limit = command->limit == 0 ? UINT64_MAX : command->limit;

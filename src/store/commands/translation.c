@@ -16,9 +16,9 @@
 #include "store/commands/call.h"
 #include "store/commands/check.h"
 #include "store/encoding/plain_command.h"
+#include "store/feature.h"
 #include "store/records/settings.h"
 #include "store/tree/item.h"
-#include "types/dump/load.h"
 
 #include <stdarg.h>
 
@@ -274,7 +274,7 @@ bool translate_call(struct translation *translation)
         call.value = context->references;
         call.options = OPTION_LARGE;
         if (translation->row->number == LOAD_NUMBER &&
-            load_may_upload_members(reader_of(arguments), context->level)) {
+            features_load()->may_upload_members(reader_of(arguments), context->level)) {
             call.options |= OPTION_LARGE_MEMBERS;
         }
     } else if (translation->row->elements.are_returned && context->level >= LEVEL_LARGE_ELEMENTS) {

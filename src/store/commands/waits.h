@@ -1,39 +1,12 @@
 /*
  * Queries that a server makes on behalf of clients that wait for an element of a list, sorted set
- * or stream (cluster/waits/waits.h).
+ * or stream (cluster/waits/waits.h). The feature that has the blocking commands supplies them:
+ * features_waits.
  */
 #ifndef STORE_COMMANDS_WAITS_H
 #define STORE_COMMANDS_WAITS_H
 
-#include "base/bytes.h"
-
-struct command;
-struct store;
-
-/* Returns how many elements the key has. If its value is not of `type` (enum value_type), returns 0
- * and sets *ret_is_other. */
-uint64_t wait_element_count(struct store *store, uint8_t database, struct slice key, unsigned type,
-                            bool *ret_is_other);
-
-/* Returns how many elements a write will add to its key, judging only by its name and arguments,
- * and sets *ret_type. The write may still fail. Returns 0 if it is not a plain push, ZADD or
- * XADD. */
-uint64_t wait_added_elements(const struct command *command, unsigned *ret_type);
-
-/* Returns the most elements that a blocking command takes from a list or sorted set: its COUNT, or
- * 1. Never more than UINT32_MAX, so that sums cannot overflow. */
-uint64_t wait_taken_elements(const struct command *command);
-
-bool wait_has_type(struct store *store, uint8_t database, struct slice key, unsigned type);
-
-/* Re-encodes an XREAD, replacing each "$" with the stream's current last id. Does the same for "+"
- * if the stream is empty. */
-void wait_fix_stream_ids(struct store *store, struct slice command, struct buf *ret_command);
-
-/* In the following functions, `now_ms` is the cluster time. */
-
-/* Whether this XREADGROUP would now return something: entries or an error. */
-bool wait_can_read_group(struct store *store, struct slice command, uint64_t now_ms);
+#include "store/feature.h"
 
 /* What a waiting XREAD or XREADGROUP finds at one of its streams. */
 enum group_state {
@@ -43,11 +16,6 @@ enum group_state {
     GROUP_LOST,        /* The stream has no such group any more. */
 };
 
-/* Returns the place of the first stream at which a waiting XREAD or XREADGROUP finds something, or
- * the number of its streams. An XREAD only finds entries. */
-size_t wait_find_stream(struct store *store, struct slice command, uint64_t now_ms,
-                        enum group_state *ret_state);
-
 /* The arguments that decide what a waiting XREADGROUP finds at a stream. */
 struct group_reader {
     uint8_t database;
@@ -56,12 +24,37 @@ struct group_reader {
     uint64_t min_idle_ms;
 };
 
-/* Needs no store, so it also works while a long command has paused. */
-struct group_reader wait_group_reader(struct slice command);
+/* `now_ms` is the cluster time. */
+struct wait_queries {
+    /* Returns how many elements a write will add to its key, judging only by its name and
+     * arguments, and sets *ret_type. The write may still fail. Returns 0 if it is not a plain push,
+     * ZADD or XADD. */
+    uint64_t (*added_elements)(const struct command *command, unsigned *ret_type);
 
-/* With CLAIM, the reader may find something without any write. Then *ret_pause_ms says when to look
- * again; otherwise it is 0. */
-enum group_state wait_group_state(struct store *store, const struct group_reader *reader,
-                                  struct slice key, uint64_t now_ms, uint64_t *ret_pause_ms);
+    /* Returns the most elements that a blocking command takes from a list or sorted set: its COUNT,
+     * or
+     * 1. Never more than UINT32_MAX, so that sums cannot overflow. */
+    uint64_t (*taken_elements)(const struct command *command);
+
+    /* Re-encodes an XREAD, replacing each "$" with the stream's current last id. Does the same for
+     * "+" if the stream is empty. */
+    void (*fix_stream_ids)(struct store *store, struct slice command, struct buf *ret_command);
+
+    /* Whether this XREADGROUP would now return something: entries or an error. */
+    bool (*can_read_group)(struct store *store, struct slice command, uint64_t now_ms);
+
+    /* Returns the place of the first stream at which a waiting XREAD or XREADGROUP finds something,
+     * or the number of its streams. An XREAD only finds entries. */
+    size_t (*find_stream)(struct store *store, struct slice command, uint64_t now_ms,
+                          enum group_state *ret_state);
+
+    /* Needs no store, so it also works while a long command has paused. */
+    struct group_reader (*group_reader)(struct slice command);
+
+    /* With CLAIM, the reader may find something without any write. Then *ret_pause_ms says when to
+     * look again; otherwise it is 0. */
+    enum group_state (*group_state)(struct store *store, const struct group_reader *reader,
+                                    struct slice key, uint64_t now_ms, uint64_t *ret_pause_ms);
+};
 
 #endif

@@ -108,7 +108,7 @@ enum command_trait {
 typedef void operation_function(struct store *store, const struct command *command,
                                 struct reply *reply);
 
-/* Emits the commands that repeat a write on a replica: effects/verbatim.h. */
+/* Emits the commands that repeat a write on a replica: types/effects/verbatim.h. */
 typedef void verbatim_function(struct emitter *out, const struct executed_write *write);
 
 /*
@@ -185,7 +185,7 @@ struct command_row {
     /*
      * The next four fields are for calls (call.h). Log entries name the command by `number`, so a
      * number is never reused. Its hundreds identify the file with the row: see
-     * store/values/value_types.h and store/commands/call.h.
+     * store/commands/call_numbers.h.
      */
     uint16_t number;
     uint8_t level; /* the feature level at which servers understand the command */
@@ -225,7 +225,7 @@ struct command_row {
      * 7.0 has all of its options, it uses no time and no random number, and it reads only the keys
      * that its row names.
      */
-    struct {
+    struct verbatim {
         verbatim_function *emit;
         bool (*accepts)(struct reader arguments); /* NULL: any arguments */
         uint16_t number_max; /* Calls with a higher number fall back to comparing states. */

@@ -32,11 +32,11 @@
 #include "store/encoding/command_iterator.h"
 #include "store/executor/continuation.h"
 #include "store/executor/fork_notes.h"
+#include "store/feature.h"
 #include "store/large_values/uploads.h"
 #include "store/records/follow.h"
 #include "store/slots/ownership.h"
 #include "store/values/tombstones.h"
-#include "types/effects/effects.h"
 
 STATIC_CHECK(REPLY_SIZE_MAX - BATCH_COUNT_MAX * BATCH_EMPTY_REPLY_SIZE >= VALUE_SIZE_MAX,
              "the first value of a batch always fits");
@@ -64,7 +64,7 @@ static void check_guard(struct store *store, const struct command *command, stru
     if (command->last != 0 && has_tombstone(store, command)) {
         reply->status = KV_ERR_CONDITION;
     } else if (condition_holds(command, item, reply) && store->effects != NULL) {
-        effects_note_guard(store->effects, command);
+        features_effects()->note_guard(store->effects, command);
     }
 }
 

@@ -12,11 +12,11 @@
 #include "store/executor/drain.h"
 #include "store/executor/fork_notes.h"
 #include "store/executor/outline.h"
+#include "store/feature.h"
 #include "store/large_values/uploads.h"
 #include "store/records/follow.h"
 #include "store/values/savepoint.h"
 #include "store/values/tombstones.h"
-#include "types/effects/effects.h"
 
 enum {
     /* Far from these limits a write needs no savepoint: commands whose reply or growth can be
@@ -307,7 +307,7 @@ static inline void write_with_effects(struct store *store, const struct command 
                                       struct reply *reply)
 {
     if (store->effects != NULL) {
-        effects_before_write(store, command);
+        features_before_write(store, command);
     }
     if (follow_is_active(store)) {
         write_while_following(store, command, reply);
@@ -317,7 +317,7 @@ static inline void write_with_effects(struct store *store, const struct command 
         write_and_check(store, command, reply);
     }
     if (store->effects != NULL) {
-        effects_after_write(store, command, reply);
+        features_after_write(store, command, reply);
     }
     if (__builtin_expect(tombstones_exist(&store->map), 0)) {
         leave_tombstones(&store->map, command);
@@ -437,14 +437,14 @@ run_transaction(struct store *store, const struct command *batch, struct reply *
     store->may_have_grown = false;
     savepoint_begin(&savepoint, &store->map);
     if (store->effects != NULL) {
-        effects_begin_transaction(store);
+        features_effects()->begin_transaction(store);
     }
     batch_execute(store, batch, reply);
     if (reply_exceeds_limit(reply) || reply->status == KV_ERR_VALUE_TOO_LARGE ||
         (limits_growth && !net_growth_fits(store, reply))) {
         savepoint_rollback(&savepoint, &store->map);
         if (store->effects != NULL) {
-            effects_roll_back(store);
+            features_effects()->roll_back(store);
         }
     } else {
         savepoint_release(&savepoint, &store->map);

@@ -11,6 +11,7 @@
 #include "store/commands/call.h"
 #include "store/encoding/command_row.h"
 #include "store/encoding/reply_value.h"
+#include "store/feature.h"
 
 #include <stdlib.h>
 
@@ -62,7 +63,9 @@ void fork_abandon_span(struct store *store)
     store->notes->span.is_exact = false;
     map->notify = 0;
     map->changes.is_adoptable = false;
-    effects_stop(store);
+    if (store->effects != NULL) {
+        features_effects()->stop(store);
+    }
     map->journal.noted &= journal_sections_with(IS_HINT);
 }
 

@@ -9,7 +9,7 @@
 #include "store/commands/store.h"
 #include "store/encoding/command.h"
 #include "store/encoding/reply_value.h"
-#include "types/effects/effects.h"
+#include "store/feature.h"
 
 /* The entries of the next result: store/kv/fork_result.h. */
 struct fork_span {
@@ -49,7 +49,7 @@ enum { FORK_OUTPUT_SIZE_MAX = 512 * 1024 };
 static inline size_t fork_output_size(const struct store *store)
 {
     return journal_output_size(&store->map.journal) +
-           (store->effects != NULL ? effects_size(store->effects) : 0);
+           (store->effects != NULL ? features_effects()->size(store->effects) : 0);
 }
 
 /* Stops recording output, because the store will have to execute this span and all later ones. */

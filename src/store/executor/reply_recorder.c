@@ -179,8 +179,8 @@ static bool has_keys(const struct command *command)
 /* Whether the command is a SORT that may look up other keys, with BY or GET. */
 static bool sort_has_patterns(const struct command *command)
 {
-    if (!command_is_call(command->operation) ||
-        call_row(command->number)->execute != execute_sort) {
+    const uint16_t number = command_row(command)->number;
+    if (number != SORT_NUMBER && number != SORT_RO_NUMBER) {
         return false;
     }
     struct reader arguments = reader_of(command->arguments);

@@ -3,9 +3,8 @@
  * the trees may be inconsistent. These functions then return the values saved before the call. The
  * counts may lag a few entries behind the applied index, its time and its digest.
  */
-#include "etcd/state/auth.h"
-#include "etcd/state/calls.h"
-#include "etcd/state/keyspace.h"
+#include "store/commands/internal_call.h"
+#include "store/kv/etcd_databases.h"
 #include "store/kv/state.h"
 #include "store/records/users.h"
 
@@ -193,20 +192,21 @@ uint64_t kv_kept_size(const struct map *map, struct slice write)
     struct command call;
     const bool is_internal =
         command_call_number(write) >= INTERNAL_CALL_FIRST && command_decode(write, &call) == 0;
-    return is_internal ? etcd_call_kept_size(map, &call) : 0;
+    return is_internal && features_databases() != NULL ? features_databases()->kept_size(map, &call)
+                                                       : 0;
 }
 
 uint64_t kv_history_bytes(const struct map *map)
 {
-    return etcd_is_used(map) ? etcd_sizes(map).history_bytes : 0;
+    return features_databases() != NULL ? features_databases()->history_bytes(map) : 0;
 }
 
 uint64_t kv_etcd_users_digest(const struct map *map)
 {
-    return auth_digest(map);
+    return map_items_digest(map, ETCD_AUTH_DATABASE);
 }
 
 bool kv_internal_reply_is_cut_off(const struct reply *reply)
 {
-    return etcd_reply_decode(reply->data).error == ETCD_ERR_RESPONSE_TOO_LARGE;
+    return features_databases()->reply_is_cut_off(reply);
 }

@@ -7,6 +7,7 @@
 #include "store/commands/operations.h"
 #include "store/encoding/command_iterator.h"
 #include "store/executor/executor.h"
+#include "store/feature.h"
 #include "store/large_values/loans.h"
 #include "store/records/follow.h"
 
@@ -47,7 +48,7 @@ void kv_fork_begin(struct kv *fork, uint64_t time_ms)
     map->time_ms = time_ms > map->time_ms ? time_ms : map->time_ms;
     journal_begin_entry(&map->journal);
     if (fork->store.effects != NULL) {
-        effects_begin_entry(fork->store.effects);
+        features_begin_entry(fork->store.effects);
     }
     /* As the entry will: a hash whose fields have all expired is a key until it is removed. */
     map->counts = (struct map_counts){0};

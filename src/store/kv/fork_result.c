@@ -8,6 +8,7 @@
 #include "base/amounts.h"
 #include "base/memory.h"
 #include "store/executor/fork_notes.h"
+#include "store/feature.h"
 #include "store/kv/state.h"
 #include "store/values/usage.h"
 
@@ -62,7 +63,7 @@ void fork_result_prepare(struct kv *fork, const struct kv *kv)
     map->changes.is_adoptable = true;
     if (kv->store.effects != NULL) {
         kv_note_effects(fork, true);
-        effects_set_limit(fork->store.effects, FORK_OUTPUT_SIZE_MAX);
+        features_effects()->set_limit(fork->store.effects, FORK_OUTPUT_SIZE_MAX);
     }
 }
 

@@ -23,12 +23,12 @@
 #include "store/commands/operations.h"
 #include "store/encoding/command_iterator.h"
 #include "store/executor/fork_notes.h"
+#include "store/feature.h"
 #include "store/kv/state.h"
 #include "store/records/follow.h"
 #include "store/slots/ownership.h"
 #include "store/values/item_digest.h"
 #include "store/values/usage.h"
-#include "types/effects/effects.h"
 
 #include <stdlib.h>
 
@@ -68,7 +68,9 @@ void kv_free(struct kv *kv)
 bool kv_free_step(struct kv *kv, size_t nodes)
 {
     CHECK(kv->sessions.frozen == NULL);
-    effects_stop(&kv->store);
+    if (kv->store.effects != NULL) {
+        features_effects()->stop(&kv->store);
+    }
     map_drop(&kv->store.map);
     if (!map_lazy_free_step(&kv->store.map, nodes)) {
         return false;
@@ -174,22 +176,22 @@ void entry_purge(struct store *store, uint64_t count_max)
     const bool has_effects =
         store->effects != NULL && map_next_expiry(&store->map) <= store->map.time_ms;
     if (has_effects) {
-        effects_before_change(store);
+        features_effects()->before_change(store);
     }
     (void)map_purge(&store->map, count_max);
     if (has_effects) {
-        effects_after_change(store);
+        features_effects()->after_change(store);
     }
 }
 
 static bool append_changes(struct store *store)
 {
     if (store->effects == NULL || !map_has_change_stream(&store->map)) {
-        return changes_append(&store->map);
+        return features_append_changes(&store->map);
     }
-    effects_before_change(store);
-    const bool has_appended = changes_append(&store->map);
-    effects_after_change(store);
+    features_effects()->before_change(store);
+    const bool has_appended = features_append_changes(&store->map);
+    features_effects()->after_change(store);
     return has_appended;
 }
 
@@ -198,7 +200,7 @@ void entry_end(struct kv *kv)
     /* The commands of a series must find the stream as the script has found it. */
     kv->has_new_changes = !kv_is_in_series(kv) && append_changes(&kv->store);
     if (kv->store.effects != NULL) {
-        effects_end_entry(&kv->store);
+        features_end_entry(&kv->store);
     }
 }
 
@@ -242,7 +244,7 @@ void kv_apply(struct kv *kv, uint64_t index, uint64_t time_ms, struct slice comm
     kv->store.map.counts = (struct map_counts){0};
     journal_begin_entry(&kv->store.map.journal);
     if (kv->store.effects != NULL) {
-        effects_begin_entry(kv->store.effects);
+        features_begin_entry(kv->store.effects);
     }
     if (command.size > 0) {
         apply_command(kv, command, &reply);
@@ -431,7 +433,7 @@ void kv_skip_entries(struct kv *kv, uint64_t count)
     kv->store.index += count;
     map->revision = kv->store.index;
     changes_note_gap(map);
-    (void)changes_append(map);
+    (void)features_append_changes(map);
 }
 
 uint64_t kv_applied_work(const struct kv *kv)
@@ -463,12 +465,11 @@ struct slice kv_last_events(const struct kv *kv)
 void kv_note_effects(struct kv *kv, bool notes)
 {
     CHECK(!kv->is_suspended);
-    (notes ? effects_start : effects_stop)(&kv->store);
-}
-
-struct slice kv_last_effects(const struct kv *kv)
-{
-    return effects_bytes(kv->store.effects);
+    if (notes) {
+        features_effects()->start(&kv->store);
+    } else if (kv->store.effects != NULL) {
+        features_effects()->stop(&kv->store);
+    }
 }
 
 bool kv_has_new_changes(const struct kv *kv)

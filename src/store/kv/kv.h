@@ -193,11 +193,9 @@ enum eviction_policy kv_policy(const struct kv *kv);
 /* Returns the keyspaces that follow a source: bits of enum followed_keyspace. */
 unsigned kv_followed(const struct kv *kv);
 
-/* Sets whether entries are translated into commands for replicas: commands/effects. */
+/* Sets whether entries are translated into commands for replicas. Only a build with
+ * features_effects can turn that on. */
 void kv_note_effects(struct kv *kv, bool notes);
-
-/* Returns those commands for the last entry, in RESP. Valid until the next entry. */
-struct slice kv_last_effects(const struct kv *kv);
 
 /* Gives the state machine a table in which it notes writes (store/values/usage.h), or NULL. */
 void kv_use_table(struct kv *kv, struct usage *usage);

@@ -1,7 +1,8 @@
 #include "store/kv/memory_scan.h"
 
 #include "base/memory.h"
-#include "etcd/state/layout.h"
+#include "store/kv/etcd_databases.h"
+#include "store/values/map.h"
 #include "store/values/string_value.h"
 
 #include <stdlib.h>
@@ -15,7 +16,6 @@ enum {
     /* Bytes in a leaf, besides the key and the value: store/tree/item_record.h. */
     RECORD_SIZE = 7,
     RECORD_FIELD_SIZE = 8,
-    CHANGE_SIZE = RECORD_SIZE + 5, /* of etcd's log of changes: etcd/state/layout.h */
 };
 
 enum tree { CURRENT, HISTORY };
@@ -30,22 +30,6 @@ static uint64_t memory_of(const struct item *item)
     const uint64_t in_leaf = RECORD_SIZE + fields * RECORD_FIELD_SIZE + item->key.size +
                              (is_outside ? 0 : item->value.size);
     return elements_weight(1, in_leaf) + (is_outside ? item_value_memory(item) : 0);
-}
-
-static void measure_redis(const struct item *item, struct key_memory *key)
-{
-    key->bytes = memory_of(item);
-    key->value_size = item_is_string(item) ? string_value_of(item).size : item_value_memory(item);
-}
-
-/* Until it is compacted, the write of a version also has a record in the log of changes. */
-static void measure_etcd(const struct item *item, struct slice name, int64_t compacted,
-                         struct key_memory *key)
-{
-    const bool has_change = (int64_t)item->facts.modify >= compacted;
-    key->bytes = memory_of(item);
-    key->history_bytes = has_change ? elements_weight(1, CHANGE_SIZE + name.size) : 0;
-    key->value_size = pair_of(name, item).value.size;
 }
 
 /* ---- cursors, which last for one step ---- */
@@ -67,16 +51,21 @@ struct step {
     struct key_room history_key;
 };
 
+static bool has_history(unsigned keyspace)
+{
+    return keyspace == KEYSPACE_ETCD && features_databases() != NULL;
+}
+
 static const struct items *items_of(const struct map *map, unsigned keyspace, enum tree tree)
 {
     const unsigned current = keyspace == KEYSPACE_ETCD ? ETCD_KEYS_DATABASE : keyspace;
-    return layout_items(map, tree == HISTORY ? ETCD_HISTORY_DATABASE : current);
+    return map_items(map, tree == HISTORY ? ETCD_HISTORY_DATABASE : current);
 }
 
 /* Returns the position in the tree at which the records of a key begin. */
 static struct slice position_of(enum tree tree, struct slice key, struct key_room *room)
 {
-    return tree == HISTORY ? history_key(key, 0, room) : key;
+    return tree == HISTORY ? features_databases()->history_position(key, room) : key;
 }
 
 static void advance(struct step *step, enum tree tree)
@@ -86,8 +75,9 @@ static void advance(struct step *step, enum tree tree)
     if (cursor->item == NULL) {
         return;
     }
-    cursor->key = tree == HISTORY ? history_key_read(cursor->item->key, &step->history_key)
-                                  : cursor->item->key;
+    cursor->key = tree == HISTORY
+                      ? features_databases()->history_key(cursor->item->key, &step->history_key)
+                      : cursor->item->key;
     if (!slice_has_prefix(cursor->key, buf_slice(&step->scan->prefix))) {
         cursor->item = NULL;
     }
@@ -129,10 +119,13 @@ static bool count(struct step *step, const struct cursor *cursor, unsigned type)
             return false;
         }
     }
+    const struct item *item = cursor->item;
+    key.bytes = memory_of(item);
     if (scan->keyspace == KEYSPACE_ETCD) {
-        measure_etcd(cursor->item, cursor->key, step->compacted, &key);
+        features_databases()->measure(item, cursor->key, step->compacted, &key);
     } else {
-        measure_redis(cursor->item, &key);
+        key.value_size =
+            item_is_string(item) ? string_value_of(item).size : item_value_memory(item);
     }
     breakdown_add(&scan->breakdown, &key);
     scan->counted++;
@@ -174,7 +167,7 @@ bool memory_scan_step(struct memory_scan *scan, const struct map *map)
     struct step step = {.scan = scan, .map = map};
     const struct cursor *current = &step.cursors[CURRENT];
     const struct cursor *history = &step.cursors[HISTORY];
-    step.compacted = scan->keyspace == KEYSPACE_ETCD ? keyspace_of(map).compacted : 0;
+    step.compacted = has_history(scan->keyspace) ? features_databases()->compacted(map) : 0;
     for (enum tree tree = CURRENT; tree <= HISTORY; tree++) {
         step.cursors[tree].items = items_of(map, scan->keyspace, tree);
         if (!scan->is_over[tree]) {
@@ -206,11 +199,13 @@ struct memory_scan *memory_scan_new(unsigned keyspace, struct slice prefix, stru
     struct key_room room;
     scan->keyspace = keyspace;
     scan->counted_max = UINT64_MAX;
-    scan->is_over[HISTORY] = keyspace != KEYSPACE_ETCD;
+    scan->is_over[HISTORY] = !has_history(keyspace);
     buf_append_slice(&scan->prefix, prefix);
     buf_append_slice(first, prefix);
     buf_append_slice(first, from);
-    buf_append_slice(&scan->positions[HISTORY], position_of(HISTORY, buf_slice(first), &room));
+    if (has_history(keyspace)) {
+        buf_append_slice(&scan->positions[HISTORY], position_of(HISTORY, buf_slice(first), &room));
+    }
     return scan;
 }
 
@@ -229,7 +224,7 @@ void memory_scan_free(struct memory_scan *scan)
 uint64_t memory_scan_count(const struct map *map, unsigned keyspace, struct slice first,
                            struct slice end)
 {
-    const enum tree last = keyspace == KEYSPACE_ETCD ? HISTORY : CURRENT;
+    const enum tree last = has_history(keyspace) ? HISTORY : CURRENT;
     struct key_room room;
     uint64_t sum = 0;
     for (enum tree tree = CURRENT; tree <= last; tree++) {

@@ -5,12 +5,12 @@
  */
 #include "base/limits.h"
 #include "base/memory.h"
-#include "etcd/state/keyspace.h"
-#include "etcd/state/request.h"
 #include "store/encoding/plain_command.h"
+#include "store/kv/etcd_databases.h"
 #include "store/kv/state.h"
 #include "store/slots/records.h"
 #include "store/values/collection.h"
+#include "store/values/value_kind.h"
 
 #include <stdlib.h>
 
@@ -174,7 +174,7 @@ static int take_elements(struct kv_load *load, struct slice key, unsigned record
         record_type == TYPE_LARGE_STRING
             ? TYPE_STRING
             : record_type & ~(unsigned)(RECORD_HAS_MEMBERS | RECORD_HAS_BLOCKS);
-    if (type >= VALUE_TYPES) {
+    if (type >= VALUE_TYPES || value_kinds[type] == &missing_kind) {
         return KV_ERR_VERSION;
     }
     if (load->facts.create == 0 || !slice_equal(buf_slice(&load->last_key), key)) {
@@ -207,6 +207,9 @@ static int take_item(struct kv_load *load, struct reader *reader)
     struct slice key = reader_bytes(reader, key_size);
     struct slice value = reader_bytes(reader, value_size);
     const bool is_of_etcd = database >= ETCD_KEYS_DATABASE && database <= ETCD_FACTS_DATABASE;
+    if (is_of_etcd && features_databases() == NULL) {
+        return KV_ERR_VERSION;
+    }
     /* Outside etcd's keyspace, this bit of a string's type means that it has blocks. */
     if ((type & RECORD_CONTINUES) != 0 &&
         is_of_etcd == (type == (TYPE_STRING | RECORD_CONTINUES))) {
@@ -222,7 +225,8 @@ static int take_item(struct kv_load *load, struct reader *reader)
     const bool key_fits = database < DATABASES ? key_size <= KEY_SIZE_MAX : key_is_short(key);
     const bool is_possible =
         is_of_etcd
-            ? type == TYPE_STRING && etcd_item_is_sound(database, key, value, &facts)
+            ? type == TYPE_STRING &&
+                  features_databases()->item_is_sound(database, key, value, &facts)
             : (type != TYPE_STRING || (load->value.size == 0 && value_size <= VALUE_SIZE_MAX)) &&
                   facts_are_sound(&facts, kv->store.map.revision);
     bool sound = !reader->failed && key_fits && is_possible && take_database(load, database);
@@ -296,6 +300,9 @@ int kv_load_end(struct kv_load *load, uint64_t index, uint64_t digest, struct kv
                     links_load(&kv->store.map) && shard_records_load(&kv->store.map);
     if (!complete || sessions_load_end(&kv->sessions) != 0 || kv_digest(kv) != digest) {
         return KV_ERR_DAMAGED;
+    }
+    if ((kv->store.map.followed & FOLLOWED_ETCD) != 0 && features_databases() == NULL) {
+        return KV_ERR_VERSION;
     }
     buf_done(&load->last_key);
     buf_done(&load->value);

@@ -7,15 +7,16 @@
  */
 #include "store/commands/call.h"
 #include "store/commands/check.h"
+#include "store/feature.h"
 #include "store/large_values/large_elements.h"
-#include "types/dump/load.h"
 
 enum { PIECE_SIZE_MAX = COMMAND_SIZE_MAX - 1024 }; /* leaves room for the other parts of a call */
 
 /* Whether the arguments of a call are a key, words, and values of strings. */
 static bool has_only_strings(const struct command_row *row, struct reader arguments)
 {
-    return row->value_at != 0 || (row->number == LOAD_NUMBER && load_is_string(arguments));
+    return row->value_at != 0 ||
+           (row->number == LOAD_NUMBER && features_load()->is_string(arguments));
 }
 
 /* A user and a library must fit a snapshot chunk, and a call that waits a message to the leader. */

@@ -5,8 +5,8 @@
 #include "store/commands/call.h"
 #include "store/executor/drain.h"
 #include "store/executor/fork_notes.h"
+#include "store/feature.h"
 #include "store/large_values/uploads.h"
-#include "types/dump/load.h"
 
 #include <stdlib.h>
 
@@ -53,7 +53,7 @@ bool stream_fields_fit(struct reader fields, size_t member_max)
 bool large_elements_fit(const struct command_row *row, struct reader arguments, size_t member_max)
 {
     if (row->number == LOAD_NUMBER) {
-        return load_elements_fit(arguments, member_max);
+        return features_load()->elements_fit(arguments, member_max);
     }
     const size_t count = reader_count_sized(arguments);
     struct element_places places = element_places_begin(row, 1 + count);

@@ -2,15 +2,10 @@
 
 #include "base/memory.h"
 #include "store/executor/continuation.h"
-#include "types/rdb/crc64.h"
-#include "types/rdb/write.h"
 
 #include <stdlib.h>
 
-enum {
-    FREED_NODES = 256,   /* in each turn: 4 MiB of blocks */
-    DUMP_TAIL_SIZE = 10, /* version u16, checksum u64 */
-};
+enum { FREED_NODES = 256 }; /* in each turn: 4 MiB of blocks */
 
 struct lent {
     struct list link;
@@ -286,40 +281,4 @@ bool loans_append(struct loans *loans, uint64_t number, struct slice bytes)
     string_value_write(&lent->string, lent->size, bytes);
     lent->size += bytes.size;
     return true;
-}
-
-/* ---- forms ---- */
-
-size_t loan_formed_size(const struct loan *loan)
-{
-    const size_t around = 1 + rdb_length_size(loan->size) + DUMP_TAIL_SIZE; /* 1: the type */
-    return (size_t)loan->size + (loan->form == LOAN_DUMP ? around : 0);
-}
-
-struct loan_writer loan_put_head(const struct loan *loan, struct buf *out)
-{
-    struct loan_writer writer = {.loan = *loan};
-    if (loan->form == LOAN_DUMP) {
-        const size_t begin = out->size;
-        buf_put_u8(out, RDB_STRING);
-        rdb_put_length(out, loan->size);
-        writer.checksum = crc64(0, slice_of(out->data + begin, out->size - begin));
-    }
-    return writer;
-}
-
-void loan_note_piece(struct loan_writer *writer, struct slice piece)
-{
-    writer->done += piece.size;
-    if (writer->loan.form == LOAN_DUMP) {
-        writer->checksum = crc64(writer->checksum, piece);
-    }
-}
-
-void loan_put_tail(struct loan_writer *writer, struct buf *out)
-{
-    if (writer->loan.form == LOAN_DUMP) {
-        buf_put_u16(out, RDB_VERSION_USUAL);
-        buf_put_u64(out, crc64(writer->checksum, slice_of(out->data + out->size - 2, 2)));
-    }
 }

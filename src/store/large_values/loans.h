@@ -110,21 +110,4 @@ void loans_end_from(struct loans *loans, uint64_t first);
  * to be freed. */
 bool loans_step(struct loans *loans, uint64_t now_ms);
 
-/*
- * Encodes the string of a loan in its form (enum loan_form), chunk by chunk:
- *
- *     loan_put_head ──► for each chunk that the caller appends: loan_note_piece ──► loan_put_tail
- */
-struct loan_writer {
-    struct loan loan;
-    size_t done; /* bytes of the string */
-    uint64_t checksum;
-};
-
-/* Returns the size of the string once it is encoded in the loan's form. */
-size_t loan_formed_size(const struct loan *loan);
-struct loan_writer loan_put_head(const struct loan *loan, struct buf *out);
-void loan_note_piece(struct loan_writer *writer, struct slice piece);
-void loan_put_tail(struct loan_writer *writer, struct buf *out);
-
 #endif

@@ -6,7 +6,6 @@
 #include "store/commands/call.h"
 #include "store/encoding/command_iterator.h"
 #include "store/large_values/large_elements.h"
-#include "types/dump/load.h"
 
 enum { UPLOAD_KEY_SIZE = 12 };
 

@@ -6,7 +6,7 @@
 #include "store/commands/internal_call.h"
 #include "store/commands/unused_revision.h"
 #include "store/executor/fork_notes.h"
-#include "store/records/etcd_import.h"
+#include "store/kv/etcd_databases.h"
 #include "store/records/link_losses.h"
 
 #include <stdio.h>
@@ -20,8 +20,9 @@ static unsigned keyspace_written(const struct command *command)
 {
     if (command->operation == OPERATION_CALL) {
         const bool is_admin = (call_row(command->number)->flags & ROW_ADMIN) != 0;
-        if (command->number == ETCD_IMPORT_NUMBER || (command_is_internal(command) && !is_admin) ||
-            etcd_import_would_undo(command)) {
+        if (command->number == ETCD_IMPORT_NUMBER ||
+            (command_is_internal(command) &&
+             (!is_admin || features_databases()->import_would_undo(command)))) {
             return FOLLOWED_ETCD;
         }
         return is_admin && command->number != EVICT_NUMBER ? 0 : FOLLOWED_REDIS;
@@ -175,7 +176,7 @@ static void forget_old_source(struct map *map, const struct source_link *link)
 {
     record_takeover(map, link->name, "");
     if (link->keyspace == FOLLOWED_ETCD) {
-        etcd_import_release_leases(map);
+        features_databases()->release_leases(map);
     }
 }
 
@@ -196,6 +197,9 @@ static bool start(struct store *store, struct reader *arguments)
     if (link.name[0] == '\0' || (resets && !slice_is_word(reader_sized(arguments), "reset")) ||
         (link.keyspace == FOLLOWED_REDIS && !slice_is_word(keyspace, "redis"))) {
         return fail_syntax(store);
+    }
+    if (link.keyspace == FOLLOWED_ETCD && features_databases() == NULL) {
+        return fail(store, "ERR this build has no etcd keyspace");
     }
     if (store->map.shard.phase != SPLIT_NONE) { /* The link would not cover the moved slots. */
         return fail(store, "ERR this shard is being split: wait for that, or run `kvapp client "
@@ -292,7 +296,7 @@ static void promote(struct store *store, const struct source_link *link, uint64_
     if (link->keyspace == FOLLOWED_REDIS) {
         store->revision_min = revision;
     } else if (removal != REMOVAL_CUT_OVER) {
-        etcd_import_skip(&store->map, (int64_t)revision);
+        features_databases()->skip_revisions(&store->map, (int64_t)revision);
     }
     /* A link without a position only blocks writes. */
     if (store->is_newest && removal == REMOVAL_TAKEOVER && link->position[0] != '\0') {
@@ -321,13 +325,13 @@ static void remove_links(struct store *store, unsigned keyspaces, struct slice n
             promote(store, &link, last_revision, removal);
         } else if (store->is_newest && removal == REMOVAL_CUT_OVER &&
                    link.keyspace == FOLLOWED_ETCD) {
-            etcd_import_hold_leases(&store->map);
+            features_databases()->hold_leases(&store->map);
         }
         link_remove(&store->map, link.name);
         count++;
     }
     if ((followed & ~store->map.followed & FOLLOWED_ETCD) != 0) {
-        etcd_import_end(&store->map);
+        features_databases()->end_import(&store->map);
     }
     reply_put_integer(&store->page, count);
 }
@@ -358,11 +362,12 @@ static bool stop(struct store *store, struct slice name)
 
 static void release(struct store *store, struct reader *arguments)
 {
-    if (arguments->left == 0) {
-        etcd_import_release_leases(&store->map);
+    const struct etcd_databases *etcd = features_databases();
+    if (etcd != NULL && arguments->left == 0) {
+        etcd->release_leases(&store->map);
     }
-    while (arguments->left > 0) {
-        etcd_import_release_lease(&store->map, reader_sized(arguments));
+    while (etcd != NULL && arguments->left > 0) {
+        etcd->release_lease(&store->map, reader_sized(arguments));
     }
     reply_put_ok(&store->page);
 }

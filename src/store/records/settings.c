@@ -3,6 +3,7 @@
 #include "base/local_keys.h"
 #include "store/commands/arguments.h"
 #include "store/commands/call.h"
+#include "store/feature.h"
 #include "store/records/users.h"
 #include "store/slots/ownership.h"
 #include "store/users/user.h"
@@ -205,14 +206,16 @@ static bool parse_setting(struct store *store, struct slice name, struct slice v
 /* Returns false after an error; then nothing has changed. */
 static bool name_change_stream(struct store *store, const char *name)
 {
+    const struct change_stream_hooks *hooks = features_change_stream();
     const char *problem =
-        shard_rules_apply(&store->map) && !stream_name_suits_shards(slice_of_string(name))
+        hooks == NULL ? "this build has no streams"
+        : shard_rules_apply(&store->map) && !stream_name_suits_shards(slice_of_string(name))
             ? LOCAL_STREAM_RULE
-            : changes_refuse_name(&store->map, slice_of_string(name));
+            : hooks->refuse_name(&store->map, slice_of_string(name));
     if (problem != NULL) {
         return fail_setting(store, slice_of_string(setting_name(SETTING_CHANGES_STREAM)), problem);
     }
-    changes_will_rename(&store->map, slice_of_string(name));
+    hooks->will_rename(&store->map, slice_of_string(name));
     return true;
 }
 

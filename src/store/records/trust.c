@@ -4,6 +4,7 @@
 #include "base/key_hash.h"
 #include "store/commands/arguments.h"
 #include "store/executor/executor.h"
+#include "store/kv/etcd_databases.h"
 #include "store/records/users.h"
 
 #include <inttypes.h>
@@ -379,7 +380,10 @@ static void execute_resetadmin(struct store *store, struct reader arguments)
     if (!slice_equal(name, slice_of_string(user_default_name))) {
         disconnect(&store->map, name);
     }
-    auth_restore_root(&store->map, name, slice_of(rule.data + 1, rule.size - 1), &store->value);
+    if (features_databases() != NULL) {
+        features_databases()->restore_root(&store->map, name,
+                                           slice_of(rule.data + 1, rule.size - 1), &store->value);
+    }
     reply_put_ok(&store->page);
 }
 

@@ -69,8 +69,4 @@ struct slice trust_protections(const struct map *map);
 /* For a deleted user: revokes the certificates that a tool has issued, and forgets the others. */
 void trust_forget_user(struct store *store, struct slice user);
 
-/* Implemented in etcd/state. If etcd's auth is enabled, creates or replaces an etcd user with the
- * role root and this password hash. `scratch` is overwritten. */
-void auth_restore_root(struct map *map, struct slice name, struct slice hash, struct buf *scratch);
-
 #endif

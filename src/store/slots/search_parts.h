@@ -17,6 +17,7 @@
 
 #include "base/limits.h"
 #include "base/slots.h"
+#include "store/commands/call_numbers.h"
 #include "store/encoding/command_row.h"
 
 /* ---- commands ---- */
@@ -36,7 +37,7 @@ static inline bool command_searches_all_shards(const struct command *command)
 /* Whether the row is one of index_definition_rows, which use only the catalog of indexes. */
 static inline bool row_is_of_catalog(const struct command_row *row)
 {
-    return row->number / 100 == 46;
+    return row->number / CALLS_PER_BLOCK == INDEX_DEFINITION_CALLS;
 }
 
 static inline bool row_changes_catalog(const struct command_row *row)

@@ -7,7 +7,7 @@
 #include "store/commands/arguments.h"
 #include "store/commands/call.h"
 #include "store/commands/unused_revision.h"
-#include "store/records/etcd_import.h"
+#include "store/kv/etcd_databases.h"
 #include "store/slots/records.h"
 #include "store/slots/shared_items.h"
 #include "store/slots/split.h"
@@ -67,8 +67,8 @@ static void skip_revisions(struct store *store, unsigned number)
 {
     store->revision_min = unused_revision(&store->map, 0);
     store->ends_sessions = true;
-    if (number == 0) {
-        etcd_import_skip(&store->map, (int64_t)store->revision_min);
+    if (number == 0 && features_databases() != NULL) {
+        features_databases()->skip_revisions(&store->map, (int64_t)store->revision_min);
     }
 }
 

@@ -3,8 +3,8 @@
 #include "base/amounts.h"
 #include "base/key_hash.h"
 #include "base/mutation.h"
-#include "store/commands/synonym_tree.h"
 #include "store/encoding/shard_assembly.h"
+#include "store/feature.h"
 #include "store/records/trust.h"
 #include "store/slots/records.h"
 #include "store/users/user.h"
@@ -105,7 +105,7 @@ void shared_items_put_page(const struct map *map, struct slice after, struct buf
 bool shared_items_fit_pages(const struct map *map)
 {
     for (struct item item = {0}; map_next_stored(map, INDEXES_DATABASE, item.key, &item) != NULL;) {
-        if (index_item_size(&item) > SHARED_VALUE_SIZE_MAX) {
+        if (features_catalog() == NULL || features_catalog()->size(&item) > SHARED_VALUE_SIZE_MAX) {
             return false;
         }
     }
@@ -133,7 +133,7 @@ static bool is_valid(const struct shared_item *item)
         return item->key.size > 0 && item->key.size <= USER_NAME_SIZE_MAX &&
                !access_has_blanks(item->key) && item->value.size <= USER_RULES_SIZE_MAX;
     case CATALOG:
-        return shared_catalog_item_is_valid(item->key, item->value);
+        return features_catalog() != NULL && features_catalog()->is_valid(item->key, item->value);
     default:
         return false;
     }
@@ -159,8 +159,9 @@ static void write_item(struct map *map, const struct shared_item *item, const st
 {
     const unsigned database = database_of(item->kind);
     struct item room;
-    if (item->kind == SETTING && setting_find(item->key) == SETTING_CHANGES_STREAM) {
-        changes_will_rename(map, value == NULL ? slice_of(NULL, 0) : *value);
+    if (item->kind == SETTING && setting_find(item->key) == SETTING_CHANGES_STREAM &&
+        features_change_stream() != NULL) {
+        features_change_stream()->will_rename(map, value == NULL ? slice_of(NULL, 0) : *value);
     }
     const struct item *old = map_find_stored(map, database, item->key, &room);
     if (value == NULL) {

@@ -29,9 +29,6 @@ bool shared_items_fit_pages(const struct map *map);
 
 bool shared_items_page_is_valid(struct slice after, struct slice page);
 
-/* For the function above. It is in search/state/definitions/shared_catalog.c. */
-bool shared_catalog_item_is_valid(struct slice key, struct slice value);
-
 /* Applies a valid page from a shard that has this version. Returns false, and changes nothing, if
  * the page is outdated or does not continue the previous one. */
 bool shared_items_take_page(struct map *map, uint64_t version, struct slice after,

@@ -10,7 +10,7 @@
 #include "base/amounts.h"
 #include "base/mutation.h"
 #include "store/commands/arguments.h"
-#include "store/commands/synonym_tree.h"
+#include "store/feature.h"
 #include "store/records/archives_split.h"
 #include "store/slots/shared_items.h"
 #include "store/values/links.h"
@@ -191,7 +191,9 @@ static bool begin(struct step *step)
         return fail(step->store,
                     "ERR a migration or a standby site is following its source: end that first");
     }
-    synonym_trees_flatten(map);
+    if (features_catalog() != NULL) {
+        features_catalog()->flatten(map);
+    }
     split_store_directory(map, step->stored, own);
     shard_store_split(map, &(struct shard_split){.ticket = step->numbers[0],
                                                  .phase = SPLIT_COPYING,

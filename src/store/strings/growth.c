@@ -5,7 +5,8 @@
 #include "store/commands/call.h"
 #include "store/commands/internal_call.h"
 #include "store/encoding/command_iterator.h"
-#include "types/bitmap/bitmap.h"
+#include "store/values/map.h"
+#include "store/values/string_value.h"
 
 /* ---- BITOP ---- */
 

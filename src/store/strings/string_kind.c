@@ -1,4 +1,5 @@
-#include "store/strings/string_kind.h"
+/* The row of strings. */
+#include "store/values/value_kind.h"
 
 /* Only a large string is a collection. */
 static bool is_sound(const struct collection *string)
@@ -16,9 +17,4 @@ const struct value_kind string_kind = {
     .shape = {.is_sorted = true, .has_values = true, .needs_trees = true}, /* if it has blocks */
     .length = ON_SERVER(collection_length),
     .is_sound = ON_SERVER(is_sound),
-    .rdb_type = ON_SERVER(string_rdb_type),
-    .dump = ON_SERVER(string_dump),
-    .encoding = ON_SERVER(string_encoding),
-    .forms = {{.word = "string", .width = 1, .is_single = true, .load = ON_SERVER(string_load)}},
-    .emit_diff = ON_SERVER(string_emit_diff),
 };

@@ -3,6 +3,7 @@
 #include "base/mutation.h"
 #include "base/number.h"
 #include "store/values/map.h"
+#include "store/values/value_kind.h"
 
 void changes_done(struct change_notes *changes)
 {
@@ -18,6 +19,20 @@ struct slice changes_name(const struct map *map)
 bool changes_is_stream(const struct map *map, unsigned database, struct slice key)
 {
     return map_has_change_stream(map) && database == 0 && slice_equal(key, changes_name(map));
+}
+
+struct changes_size changes_size(const struct map *map)
+{
+    struct item room;
+    const struct item *item = map_has_change_stream(map)
+                                  ? items_get(&map->databases[0].items, changes_name(map), &room)
+                                  : NULL;
+    if (item == NULL || (item->type & ITEM_TYPE) != TYPE_STREAM) {
+        return (struct changes_size){0};
+    }
+    const struct collection collection = collection_of_item(item, map->time_ms);
+    return (struct changes_size){.length = value_kind(TYPE_STREAM)->length(&collection),
+                                 .memory = item_value_memory(item)};
 }
 
 /* ---- noting ---- */

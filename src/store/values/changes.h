@@ -7,7 +7,7 @@
  *
  * The map notes a change wherever it writes or deletes a key, so no command can forget one. The
  * notes are appended at the end of the log entry, when no command has the stream open. Changes of
- * the stream's own key are left out.
+ * the stream's own key are left out. The feature that has streams appends them: store/feature.h.
  *
  * Events that are not about a single key have an empty key and revision 0:
  *
@@ -64,8 +64,6 @@ struct change_note {
 /* Appends the fields of an entry, with their size. */
 void change_encode(struct buf *out, const struct change_note *change);
 
-/* ---- types/stream/change_stream.c ---- */
-
 struct changes_size {
     uint64_t length; /* entries */
     uint64_t memory; /* bytes */
@@ -73,16 +71,5 @@ struct changes_size {
 
 /* Returns zeros if the change stream is off, or its key holds no stream. */
 struct changes_size changes_size(const struct map *map);
-
-/* Returns the reason why the stream cannot use this name, or NULL. Selects the first database. */
-const char *changes_refuse_name(struct map *map, struct slice name);
-
-/* Call this before renaming the stream. If the name changes, appends `stop` to the current
- * stream. */
-void changes_will_rename(struct map *map, struct slice name);
-
-/* Appends the noted changes, and trims the stream. While the key holds a value of another type, the
- * notes are dropped, and a later `reset` reports the gap. Returns whether anything was appended. */
-bool changes_append(struct map *map);
 
 #endif

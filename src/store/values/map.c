@@ -141,6 +141,13 @@ const struct item *map_find(const struct map *map, struct slice key, struct item
     return if_live(map, items_get(&map->database->items, key, room));
 }
 
+const struct items *map_items(const struct map *map, unsigned database)
+{
+    static const struct items none = {
+        .elements = {.is_sorted = true, .has_values = true, .has_items = true}};
+    return database < map->database_count ? &map->databases[database].items : &none;
+}
+
 const struct item *map_find_stored(const struct map *map, unsigned database, struct slice key,
                                    struct item *room)
 {

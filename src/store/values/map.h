@@ -183,6 +183,9 @@ const struct item *map_find_stored(const struct map *map, unsigned database, str
 const struct item *map_next_stored(const struct map *map, unsigned database, struct slice after,
                                    struct item *room);
 
+/* Returns the items of a database, even if it has not been created yet. */
+const struct items *map_items(const struct map *map, unsigned database);
+
 /* Returns the digest of a database's items, or 0 if the database does not exist. */
 static inline uint64_t map_items_digest(const struct map *map, unsigned database)
 {

@@ -2,9 +2,11 @@
 
 #include <strings.h>
 
-#define TABLE_ROW(number, constant, kind) [number] = &(kind),
-
-const struct value_kind *const value_kinds[VALUE_TYPES] = {VALUE_TYPE_TABLE(TABLE_ROW, TABLE_SKIP)};
+const struct value_kind missing_kind = {.name = "none",
+                                        .noun = "nothing",
+                                        .group = "none",
+                                        .read_command = "get",
+                                        .read_arguments = ""};
 
 static bool has_name(enum value_type type, struct slice name)
 {

@@ -1,7 +1,6 @@
 /*
- * The row of a value type: all that the rest of kvapp knows about it. Each type defines its row in
- * its own directory, and store/values/value_types.h lists them. HACKING.md has the steps for a new
- * type.
+ * The row of a value type: all that the core knows about it. Each type defines its row in its own
+ * directory, and its feature.h lists it. HACKING.md has the steps for a new type.
  *
  * Digests, weights, snapshots, lazy freeing, COPY and RENAME need no function here, because every
  * value is built from `elements` trees (collection.h).
@@ -12,16 +11,9 @@
 #include "base/server_function.h"
 #include "store/values/collection.h"
 #include "store/values/events.h"
-#include "store/values/repair.h"
 #include "store/values/string_value.h"
 
-struct emitter;
-struct emitter_key;
-struct load;
-struct rdb_input;
-struct rdb_sink;
-struct reply;
-struct store;
+struct value_transfer;
 
 /* What a collection's second tree, `members`, is used for. */
 enum second_tree {
@@ -41,23 +33,6 @@ struct value_shape {
     enum second_tree second_tree;
 };
 
-/* The elements of a KV.LOAD call (types/dump/load.h). Each has `width` strings. */
-struct load_form {
-    const char *word; /* the call's argument "type"; NULL: the form is unused */
-    uint8_t width;
-    bool is_single; /* Each call carries one element. */
-    uint8_t large;  /* a bit for each string that may have STRING_SIZE_MAX bytes */
-    /* Optional. Replaces the size limits that follow from `large`. */
-    bool (*fits)(struct slice string, size_t member_max);
-    /* Optional. Whether the string may be at this place of an element. */
-    bool (*is_valid)(size_t place, struct slice string);
-    /* Optional. Checks a call before it changes anything, including whether the value fits the
-     * limits. Returns false after it has put an error or set the status. */
-    bool (*prepare)(struct store *store, struct load *load, struct reply *reply);
-    /* Adds the valid elements. Returns false after it has put an error. */
-    bool (*load)(struct store *store, struct load *load);
-};
-
 /* How the console and undo's report show an element. */
 struct shown_element {
     struct string_value content;
@@ -65,10 +40,6 @@ struct shown_element {
     struct slice name;
     bool has_score;
     double score;
-};
-
-enum {
-    LOAD_FORMS_MAX = 2,
 };
 
 struct value_kind {
@@ -92,44 +63,22 @@ struct value_kind {
     void (*check_index)(const struct collection *collection);
     bool (*append)(struct collection *collection, const struct element *element);
 
-    /* ---- RDB: types/dump/dump.h ---- */
-    /* One of Redis's own types has `rdb_type`, and types/rdb reads it. */
-    uint8_t (*rdb_type)(const struct item *item, uint64_t time_ms);
-    /* Any other type has the name and version of a module's type, and a function that reads the
-     * module's data as the elements of forms[0]. */
-    const char *module;
-    uint16_t module_version;
+    /* ---- the Redis module that has this type, if Redis itself does not ---- */
+    const char *module;      /* the name of its RDB type */
     const char *module_name; /* in MODULE LIST */
-    bool (*read_module)(struct rdb_input *input, unsigned version, struct rdb_sink *sink);
-    void (*dump)(const struct item *item, uint64_t time_ms, uint8_t rdb_type, struct buf *out);
-    /* Optional. Returns what a server needs for the value besides its type: dump/needs.h. */
-    uint32_t (*needs)(const struct item *item, uint64_t time_ms);
-    /* Optional. Estimates the bytes that `dump` writes, if they may far exceed item_weight. */
-    uint64_t (*dump_size)(const struct item *item);
-    /* Optional. Hashes an element of forms[0] for `migrate --verify`, if equal values may differ in
-     * their bytes. */
-    uint64_t (*fingerprint)(struct slice element);
-    /* The reply to OBJECT ENCODING. */
-    const char *(*encoding)(const struct item *item, uint8_t rdb_type);
-    struct load_form forms[LOAD_FORMS_MAX];
 
-    /* ---- replicas: types/effects/compare.h ---- */
-    /* Optional. Emits the commands that turn `before`, or a missing key if it is NULL, into
-     * `after`. If it returns false, they are dropped, and the replica gets a RESTORE. */
-    bool (*emit_diff)(struct emitter *out, struct emitter_key key, const struct item *before,
-                      const struct item *after);
-
-    /* ---- undo. NULL: a value is restored only as a whole. ---- */
-    const struct value_repair *repair;
+    /* RDB, replicas and undo: types/transfer.h. Strings have theirs there, and NULL here. */
+    const struct value_transfer *transfer;
 
     /* ---- the view. Strings and streams have none, because the console has pages for them. ---- */
     struct shown_element (*show)(const struct element *element);
 };
 
+/* src/features_store.c defines the array. */
 extern const struct value_kind *const value_kinds[VALUE_TYPES];
 
-#define TABLE_DECLARATION(number, constant, kind) extern const struct value_kind kind;
-VALUE_TYPE_TABLE(TABLE_DECLARATION, TABLE_SKIP)
+/* Stands for a type whose feature is not in this build. No value has such a type. */
+extern const struct value_kind missing_kind;
 
 /* Takes an enum value_type, or the type of an item. */
 static inline const struct value_kind *value_kind(unsigned type)

@@ -3,7 +3,7 @@
 #include "base/amounts.h"
 #include "config/program/destination.h"
 #include "store/commands/functions.h"
-#include "store/kv/beyond_rdb.h"
+#include "types/dump/dump_file.h"
 
 #include <errno.h>
 #include <time.h>
@@ -58,7 +58,7 @@ uint32_t export_file_survey(struct export_file *export, const struct kv *kv, str
                              "--shard exports the others");
         }
     }
-    beyond_rdb_add_losses(dump.map, losses);
+    dump_file_add_losses(dump.map, losses);
     return dump_file_survey(&dump, losses);
 }
 

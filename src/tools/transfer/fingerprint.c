@@ -3,9 +3,9 @@
 #include "base/amounts.h"
 #include "base/hash.h"
 #include "base/limits.h"
-#include "store/values/value_kind.h"
 #include "types/dump/load.h"
 #include "types/rdb/file.h"
+#include "types/transfer.h"
 
 enum { ID_SIZE = 16, COUNTER_CACHE_AT = 8, COUNTER_HEADER_SIZE = 16 };
 
@@ -93,11 +93,12 @@ static uint64_t hash_element(struct hashing *hashing, const struct slice *string
         return mix(mix(hashing->kind, strings[0]) + (is_zero ? 0 : score), strings[0]);
     }
     default: {
-        const struct value_kind *kind = hashing->kind < RDB_KIND_KNOWN_MODULE
-                                            ? NULL
-                                            : value_kinds[hashing->kind - RDB_KIND_KNOWN_MODULE];
-        if (kind != NULL && kind->fingerprint != NULL) {
-            return kind->fingerprint(strings[0]);
+        const struct value_transfer *transfer =
+            hashing->kind < RDB_KIND_KNOWN_MODULE
+                ? NULL
+                : value_transfer(hashing->kind - RDB_KIND_KNOWN_MODULE);
+        if (transfer != NULL && transfer->fingerprint != NULL) {
+            return transfer->fingerprint(strings[0]);
         }
         uint64_t hash = hashing->kind;
         for (size_t i = 0; i < count; i++) {

@@ -7,9 +7,9 @@
 #define TOOLS_UNDO_AFFECTED_KEYS_H
 
 #include "store/kv/kv.h"
-#include "store/values/repair.h"
 #include "store/values/savepoint.h"
 #include "tools/undo/key_value.h"
+#include "types/repair/repair.h"
 
 enum key_state {
     KEY_OPEN,     /* It differs from its intended value. */
@@ -57,7 +57,7 @@ struct affected_keys {
     struct store *old;
     struct kv *owners[2];        /* of these two */
     struct elements notes;       /* database u8, name ─► struct key_note */
-    struct elements list_values; /* store/values/repair.h */
+    struct elements list_values; /* types/repair/repair.h */
     uint64_t note_writes;
     struct buf scratch;
     struct {

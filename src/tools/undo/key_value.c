@@ -4,11 +4,11 @@
 #include "etcd/state/layout.h"
 #include "search/state/definitions/catalog.h"
 #include "search/state/definitions/synonym_list.h"
-#include "store/commands/synonym_tree.h"
 #include "store/values/element_value.h"
 #include "store/values/field_expiry.h"
-#include "store/values/value_kind.h"
 #include "types/dump/dump.h"
+#include "types/dump/synonym_tree.h"
+#include "types/transfer.h"
 
 static bool has_fields(const struct item *item, uint64_t time_ms)
 {
@@ -73,7 +73,7 @@ void key_value_store_shifted(struct map *map, struct key_name key, const struct 
             const struct member member = {.exists = true,
                                           .value = field_value(&field),
                                           .expires_ms = shifted(field.expires_ms, shift_ms)};
-            value_kind(hash.type)->repair->set(&copy, field.key, &member);
+            value_transfer(hash.type)->repair->set(&copy, field.key, &member);
         }
     }
     key_value_remove(map, key);
@@ -202,8 +202,8 @@ bool changed_keys_next(struct changed_keys *keys, struct key_name *ret_key)
         if ((keys->databases >> keys->database & 1) == 0) {
             continue;
         }
-        const struct elements *before = &layout_items(keys->before, keys->database)->elements;
-        const struct elements *after = &layout_items(keys->after, keys->database)->elements;
+        const struct elements *before = &map_items(keys->before, keys->database)->elements;
+        const struct elements *after = &map_items(keys->after, keys->database)->elements;
         if (before->root == after->root) {
             continue;
         }

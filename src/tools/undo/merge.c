@@ -3,8 +3,8 @@
 #include "etcd/state/layout.h"
 #include "store/commands/call.h"
 #include "store/commands/internal_call.h"
-#include "store/values/value_kind.h"
 #include "types/dump/load.h"
+#include "types/transfer.h"
 
 /* One key of a later write, in both runs. The items are NULL where the key does not exist. */
 struct merging {
@@ -252,7 +252,7 @@ static bool merge_parts(const struct merging *merging, enum value_type type, str
         .list = &note->list,
         .list_values = merging->write->list_values};
     map_select(map, merging->key.database);
-    const bool is_merged = value_kind(type)->repair->merge(&merge);
+    const bool is_merged = value_transfer(type)->repair->merge(&merge);
     struct item room;
     const struct item *result = key_value_find(map, merging->key, merging->time_ms, &room);
     if (merge.takes_trial) {
@@ -286,7 +286,7 @@ bool merge_needs_trial(const struct later_write *write)
         return true;
     }
     const enum value_type type = key_value_type(before);
-    const struct value_repair *repair = value_kind(type)->repair;
+    const struct value_repair *repair = value_transfer(type)->repair;
     return repair == NULL || repair->needs_trial == NULL ||
            repair->needs_trial(
                &(struct value_merge){.before = collection_of_item(before, time_ms),
@@ -324,7 +324,8 @@ static enum merge_result merge_values(const struct merging *merging, struct key_
         return MERGE_DONE;
     }
     const enum value_type type = key_value_type(any);
-    const bool has_parts = value_kind(type)->repair != NULL && !key_is_synonym_list(merging->key);
+    const bool has_parts =
+        value_transfer(type)->repair != NULL && !key_is_synonym_list(merging->key);
     const bool is_overwritten =
         merging->is_overwritten ||
         (merging->intended != NULL && is_new(merging->intended, merging->trial));

@@ -6,7 +6,7 @@
  *     both runs replace or delete the key alike      the key is settled
  *     the write removes something by name            that holds, even if it has found nothing
  *     it adds to a key that was read before          a conflict
- *     the value has parts                            its type merges them: store/values/repair.h
+ *     the value has parts                            its type merges them: types/repair/repair.h
  *     anything else that differs between the runs    a conflict
  */
 #ifndef TOOLS_UNDO_MERGE_H
@@ -42,7 +42,7 @@ enum merge_result {
 /* Whether the command removes whatever it finds. If it has found nothing, it needs no trial. */
 bool merge_only_takes(const struct command *command);
 
-/* Whether the trial must be run. It need not for most trims: store/values/repair.h. */
+/* Whether the trial must be run. It need not for most trims: types/repair/repair.h. */
 bool merge_needs_trial(const struct later_write *write);
 
 /* For an open key that the write or its trial has changed. Updates the note for the type. */

@@ -4,7 +4,7 @@
 #include "store/commands/check.h"
 #include "store/commands/translation.h"
 #include "store/encoding/command_iterator.h"
-#include "store/values/value_kind.h"
+#include "types/transfer.h"
 
 enum { PATCH_SIZE_MAX = VALUE_SIZE_MAX / 2, PATCH_COUNT_MAX = BATCH_COUNT_MAX / 2 };
 
@@ -111,7 +111,7 @@ static void add_call(struct patcher *patcher, const char *name, const struct sli
 
 bool patch_is_possible(const struct item *intended, const struct item *present)
 {
-    const struct value_repair *repair = value_kind(intended->type)->repair;
+    const struct value_repair *repair = value_transfer(intended->type)->repair;
     return repair != NULL && repair->patch != NULL &&
            (present == NULL || key_value_type(present) == key_value_type(intended));
 }
@@ -119,12 +119,12 @@ bool patch_is_possible(const struct item *intended, const struct item *present)
 bool patch_is_complete(const struct item *intended, const struct item *present)
 {
     if (!patch_is_possible(intended, present) ||
-        value_kind(intended->type)->repair->are_alike == NULL) {
+        value_transfer(intended->type)->repair->are_alike == NULL) {
         return false;
     }
     const struct collection values[] = {collection_of_item(intended, 0),
                                         collection_of_item(present, 0)};
-    return value_kind(intended->type)->repair->are_alike(&values[0], &values[1]);
+    return value_transfer(intended->type)->repair->are_alike(&values[0], &values[1]);
 }
 
 bool patch_send(const struct patch *patch)
@@ -135,7 +135,7 @@ bool patch_send(const struct patch *patch)
     struct patching patching = {
         .patcher = {.call = add_call, .left_pushes = patch->note->list.left_pushes},
         .patch = patch};
-    value_kind(type)->repair->patch(&patching.patcher, &intended, &present);
+    value_transfer(type)->repair->patch(&patching.patcher, &intended, &present);
     const uint64_t expires_ms = patch->intended->facts.expires_ms;
     const uint64_t present_ms = patch->present == NULL ? 0 : patch->present->facts.expires_ms;
     /* The key may have lost its TTL on the way, by being empty. */

@@ -12,12 +12,12 @@
 #include "search/state/definitions/catalog.h"
 #include "search/state/definitions/synonym_list.h"
 #include "store/commands/call.h"
-#include "store/commands/synonym_tree.h"
 #include "tools/indexes/index_commands.h"
 #include "tools/transfer/import_keys.h"
 #include "tools/undo/patch.h"
 #include "types/dump/dump.h"
 #include "types/dump/index_record.h"
+#include "types/dump/synonym_tree.h"
 
 #include <stdlib.h>
 

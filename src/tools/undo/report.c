@@ -6,12 +6,12 @@
 #include "search/state/definitions/catalog.h"
 #include "store/commands/store.h"
 #include "store/values/element_value.h"
-#include "store/values/value_kind.h"
 #include "tools/common/terminal.h"
 #include "tools/common/time_text.h"
 #include "tools/transfer/export_file.h"
 #include "types/dump/dump.h"
 #include "types/rdb/value.h"
+#include "types/transfer.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -111,7 +111,7 @@ static bool take_text(struct rdb_sink *sink, const struct slice *strings, size_t
 static void put_module_value(const struct item *item, struct buf *out)
 {
     const struct value_kind *kind = value_kind(item->type);
-    if (!kind->forms[0].is_single) {
+    if (!value_transfer(item->type)->forms[0].is_single) {
         const struct collection collection = collection_of_item(item, 0);
         buf_print(out, "%s of length %" PRIu64, kind->noun, kind->length(&collection));
         return;
@@ -156,7 +156,7 @@ static void put_old_value(const struct planned_key *key, struct buf *out)
 static void put_changed_members(const struct item *wanted, const struct item *present,
                                 struct buf *out)
 {
-    const struct value_repair *repair = value_kind(wanted->type)->repair;
+    const struct value_repair *repair = value_transfer(wanted->type)->repair;
     const struct collection values[] = {collection_of_item(wanted, 0),
                                         collection_of_item(present, 0)};
     const size_t begin = out->size;

@@ -429,7 +429,7 @@ static void on_etcd_operation(void *context, const struct etcd_operation *operat
         add_mistake(tracker, &tracker->before, key, tracker->entry->index);
         return;
     }
-    const struct items *items = layout_items(&tracker->before, ETCD_KEYS_DATABASE);
+    const struct items *items = map_items(&tracker->before, ETCD_KEYS_DATABASE);
     struct elements_place place;
     struct item room;
     items_seek(items, operation->key, &place);

@@ -7,6 +7,7 @@
 #include "base/limits.h"
 #include "base/number.h"
 #include "store/commands/arguments.h"
+#include "store/commands/call_numbers.h"
 #include "store/encoding/command_row.h"
 #include "store/strings/string_edit.h"
 #include "types/effects/verbatim.h"

@@ -13,14 +13,6 @@ static inline int64_t bitmap_size_max(const struct store *store)
     return is_old ? VALUE_SIZE_MAX : STRING_SIZE_MAX;
 }
 
-enum { BITOP_NUMBER = 2002, BITOP_NEWER_NUMBER = 2007 };
-
-static inline bool command_is_bitop(const struct command *command)
-{
-    return command->operation == OPERATION_CALL &&
-           (command->number == BITOP_NUMBER || command->number == BITOP_NEWER_NUMBER);
-}
-
 /* bitop.c: the functions of BITOP's row. */
 void execute_bitop(struct store *store, struct reader *arguments, struct reply *reply);
 bool bitop_has_newer_operation(struct reader arguments);

@@ -398,7 +398,7 @@ static void execute_card(struct store *store, struct reader *arguments, struct r
 {
     struct collection collection;
     if (read_collection(store, reader_sized(arguments), TYPE_BLOOM, &collection)) {
-        reply_put_integer(&store->page, (int64_t)bloom_kind.length(&collection));
+        reply_put_integer(&store->page, (int64_t)value_kind(TYPE_BLOOM)->length(&collection));
     }
 }
 

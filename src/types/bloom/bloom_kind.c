@@ -24,6 +24,20 @@ static struct shown_element show(const struct element *element)
     };
 }
 
+static const struct value_transfer transfer = {
+    .module_version = BLOOM_RDB_VERSION,
+    .read_module = ON_SERVER(bloom_read_module),
+    .dump = ON_SERVER(bloom_dump),
+    .dump_size = ON_SERVER(bloom_dump_size),
+    .fingerprint = ON_SERVER(bloom_part_fingerprint),
+    .encoding = ON_SERVER(encoding),
+    .forms = {{.word = "mbbloom--",
+               .width = 1,
+               .prepare = ON_SERVER(bloom_prepare_load),
+               .load = ON_SERVER(bloom_load)}},
+    .emit_diff = ON_SERVER(bloom_emit_diff),
+};
+
 const struct value_kind bloom_kind = {
     .name = "MBbloom--",
     .noun = "a Bloom filter",
@@ -35,17 +49,7 @@ const struct value_kind bloom_kind = {
     .length = ON_SERVER(length),
     .is_sound = ON_SERVER(bloom_is_sound),
     .module = "MBbloom--",
-    .module_version = BLOOM_RDB_VERSION,
     .module_name = "bf",
-    .read_module = ON_SERVER(bloom_read_module),
-    .dump = ON_SERVER(bloom_dump),
-    .dump_size = ON_SERVER(bloom_dump_size),
-    .fingerprint = ON_SERVER(bloom_part_fingerprint),
-    .encoding = ON_SERVER(encoding),
-    .forms = {{.word = "mbbloom--",
-               .width = 1,
-               .prepare = ON_SERVER(bloom_prepare_load),
-               .load = ON_SERVER(bloom_load)}},
-    .emit_diff = ON_SERVER(bloom_emit_diff),
     .show = ON_SERVER(show),
+    .transfer = &transfer,
 };

@@ -1,4 +1,4 @@
-/* The functions in the rows of Bloom filters and their commands. store/values/value_kind.h and
+/* The functions in the rows of Bloom filters and their commands. types/transfer.h and
  * store/encoding/command_row.h have their contracts. */
 #ifndef TYPES_BLOOM_BLOOM_KIND_H
 #define TYPES_BLOOM_BLOOM_KIND_H

@@ -2,38 +2,41 @@
 
 #include "base/amounts.h"
 #include "base/pause.h"
-#include "store/values/value_kind.h"
 #include "types/dump/needs.h"
+#include "types/rdb/crc64.h"
 #include "types/rdb/lzf.h"
 #include "types/rdb/module.h"
 #include "types/rdb/write.h"
+#include "types/transfer.h"
 
 enum { CHUNK_SIZE = 256 * 1024 }; /* of a large string, between two pause points */
 
 enum rdb_type dump_type(const struct item *item, uint64_t time_ms)
 {
-    const struct value_kind *kind = value_kind(item->type);
-    return kind->module != NULL ? RDB_MODULE : kind->rdb_type(item, time_ms);
+    return value_kind(item->type)->module != NULL
+               ? RDB_MODULE
+               : value_transfer(item->type)->rdb_type(item, time_ms);
 }
 
 const char *dump_encoding(const struct item *item, uint64_t time_ms)
 {
-    return value_kind(item->type)->encoding(item, (uint8_t)dump_type(item, time_ms));
+    return value_transfer(item->type)->encoding(item, (uint8_t)dump_type(item, time_ms));
 }
 
 uint64_t dump_weight(const struct item *item)
 {
-    const struct value_kind *kind = value_kind(item->type);
-    return larger(item_weight(item), kind->dump_size == NULL ? 0 : kind->dump_size(item));
+    const struct value_transfer *transfer = value_transfer(item->type);
+    return larger(item_weight(item), transfer->dump_size == NULL ? 0 : transfer->dump_size(item));
 }
 
 void dump_value(const struct item *item, uint64_t time_ms, enum rdb_type type, struct buf *out)
 {
     const struct value_kind *kind = value_kind(item->type);
+    const struct value_transfer *transfer = value_transfer(item->type);
     if (kind->module != NULL) {
-        rdb_put_module_id(out, kind->module, kind->module_version);
+        rdb_put_module_id(out, kind->module, transfer->module_version);
     }
-    kind->dump(item, time_ms, (uint8_t)type, out);
+    transfer->dump(item, time_ms, (uint8_t)type, out);
     if (kind->module != NULL) {
         rdb_put_length(out, RDB_MODULE_END);
     }
@@ -143,4 +146,42 @@ void dump_listpack(struct buf *listpack, size_t count, struct buf *out)
     listpack_end(listpack, count);
     rdb_put_packed(out, buf_slice(listpack));
     buf_clear(listpack);
+}
+
+/* ---- loans ---- */
+
+enum { DUMP_TAIL_SIZE = 10 }; /* version u16, checksum u64 */
+
+size_t loan_formed_size(const struct loan *loan)
+{
+    const size_t around = 1 + rdb_length_size(loan->size) + DUMP_TAIL_SIZE; /* 1: the type */
+    return (size_t)loan->size + (loan->form == LOAN_DUMP ? around : 0);
+}
+
+struct loan_writer loan_put_head(const struct loan *loan, struct buf *out)
+{
+    struct loan_writer writer = {.loan = *loan};
+    if (loan->form == LOAN_DUMP) {
+        const size_t begin = out->size;
+        buf_put_u8(out, RDB_STRING);
+        rdb_put_length(out, loan->size);
+        writer.checksum = crc64(0, slice_of(out->data + begin, out->size - begin));
+    }
+    return writer;
+}
+
+void loan_note_piece(struct loan_writer *writer, struct slice piece)
+{
+    writer->done += piece.size;
+    if (writer->loan.form == LOAN_DUMP) {
+        writer->checksum = crc64(writer->checksum, piece);
+    }
+}
+
+void loan_put_tail(struct loan_writer *writer, struct buf *out)
+{
+    if (writer->loan.form == LOAN_DUMP) {
+        buf_put_u16(out, RDB_VERSION_USUAL);
+        buf_put_u64(out, crc64(writer->checksum, slice_of(out->data + out->size - 2, 2)));
+    }
 }

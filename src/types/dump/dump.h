@@ -5,6 +5,7 @@
 #ifndef TYPES_DUMP_DUMP_H
 #define TYPES_DUMP_DUMP_H
 
+#include "store/large_values/loans.h"
 #include "store/values/collection.h"
 #include "store/values/element_value.h"
 #include "types/rdb/format.h"
@@ -29,6 +30,23 @@ void dump_key(const struct item *item, uint64_t time_ms, unsigned version, struc
 
 /* Returns the reply to OBJECT ENCODING. */
 const char *dump_encoding(const struct item *item, uint64_t time_ms);
+
+/*
+ * Encodes the string of a loan in its form (enum loan_form), chunk by chunk:
+ *
+ *     loan_put_head ──► for each chunk that the caller appends: loan_note_piece ──► loan_put_tail
+ */
+struct loan_writer {
+    struct loan loan;
+    size_t done; /* bytes of the string */
+    uint64_t checksum;
+};
+
+/* Returns the size of the string once it is encoded in the loan's form. */
+size_t loan_formed_size(const struct loan *loan);
+struct loan_writer loan_put_head(const struct loan *loan, struct buf *out);
+void loan_note_piece(struct loan_writer *writer, struct slice piece);
+void loan_put_tail(struct loan_writer *writer, struct buf *out);
 
 /* ---- for the types ---- */
 

@@ -5,11 +5,12 @@
 #include "base/pause.h"
 #include "base/version.h"
 #include "store/commands/functions.h"
-#include "store/commands/synonym_tree.h"
+#include "store/records/users.h"
 #include "store/values/field_expiry.h"
 #include "store/values/string_value.h"
 #include "types/dump/dump.h"
 #include "types/dump/index_record.h"
+#include "types/dump/synonym_tree.h"
 #include "types/rdb/crc64.h"
 #include "types/rdb/write.h"
 
@@ -298,4 +299,22 @@ uint32_t dump_file_survey(const struct dump_file *file, struct losses *losses)
         }
     }
     return needs;
+}
+
+void dump_file_add_losses(const struct map *map, struct losses *losses)
+{
+    const uint64_t etcd_keys = items_count(map_items(map, ETCD_KEYS_DATABASE));
+    if (etcd_keys > 0) {
+        (void)losses_add(losses, LOSS_TYPE, slice_of_string("etcd"),
+                         "an RDB file cannot contain the %" PRIu64
+                         " etcd keys; a backup or `etcdctl make-mirror` copies them",
+                         etcd_keys);
+    }
+    for (struct stored_user user = {0}; user_next(map, user.name, &user);) {
+        if (!slice_equal(user.name, slice_of_string("default")) &&
+            !slice_equal(user.name, slice_of_string("admin"))) {
+            (void)losses_add(losses, LOSS_USER, user.name,
+                             "an RDB file cannot contain users; ACL LIST prints their rules");
+        }
+    }
 }

@@ -42,4 +42,8 @@ uint32_t dump_file_survey(const struct dump_file *file, struct losses *losses);
 /* Returns false if a callback has stopped it. May pause (base/pause.h). */
 bool dump_file_write(struct dump_file *file);
 
+/* Adds the parts of the state for which an RDB file has no place: etcd's keys, and users. The users
+ * `default` and `admin` are no loss, because every new cluster gets its own. */
+void dump_file_add_losses(const struct map *map, struct losses *losses);
+
 #endif

@@ -19,8 +19,9 @@ static bool parse_load_mode(struct slice word, enum load_mode *ret_mode)
 const struct load_form *load_form_named(struct slice word, enum value_type *ret_type)
 {
     for (enum value_type type = 0; type < VALUE_TYPES; type++) {
-        const struct load_form *forms = value_kinds[type]->forms;
-        for (size_t i = 0; i < LOAD_FORMS_MAX && forms[i].word != NULL; i++) {
+        const struct load_form *forms =
+            value_transfer(type) != NULL ? value_transfer(type)->forms : NULL;
+        for (size_t i = 0; forms != NULL && i < LOAD_FORMS_MAX && forms[i].word != NULL; i++) {
             if (slice_is_word(word, forms[i].word)) {
                 *ret_type = type;
                 return &forms[i];
@@ -57,7 +58,7 @@ bool load_is_continuation(struct reader arguments)
     return slice_is_word(reader_sized(&arguments), "more");
 }
 
-bool load_is_string(struct reader arguments)
+static bool creates_string(struct reader arguments)
 {
     enum value_type type;
     return read_form(&arguments, &type) != NULL && type == TYPE_STRING;
@@ -80,7 +81,7 @@ bool load_has_producers(struct reader arguments)
     return false;
 }
 
-bool load_may_upload_members(struct reader arguments, uint32_t level)
+static bool may_upload_members(struct reader arguments, uint32_t level)
 {
     enum value_type type;
     const struct load_form *form = read_form(&arguments, &type);
@@ -99,7 +100,7 @@ bool load_string_fits(const struct load_form *form, size_t place, struct slice s
     return string.size <= ((form->large >> place & 1) != 0 ? STRING_SIZE_MAX : member_max);
 }
 
-bool load_elements_fit(struct reader arguments, size_t member_max)
+static bool elements_fit(struct reader arguments, size_t member_max)
 {
     enum value_type type;
     const struct load_form *form = read_form(&arguments, &type);
@@ -111,6 +112,12 @@ bool load_elements_fit(struct reader arguments, size_t member_max)
     }
     return form != NULL;
 }
+
+const struct load_hooks load_hooks = {
+    .is_string = creates_string,
+    .elements_fit = elements_fit,
+    .may_upload_members = may_upload_members,
+};
 
 static bool are_elements_sound(const struct load *load)
 {

@@ -18,19 +18,14 @@
 
 #include "base/limits.h"
 #include "store/commands/arguments.h"
-#include "store/values/value_kind.h"
+#include "store/commands/call_numbers.h"
+#include "store/feature.h"
 #include "types/rdb/value.h"
-
-enum { LOAD_NUMBER = 2602 }; /* of the row */
+#include "types/transfer.h"
 
 void execute_load(struct store *store, struct reader *arguments, struct reply *reply);
 
-/* Whether a call with these arguments creates a string. */
-bool load_is_string(struct reader arguments);
-
-/* Whether a call with these arguments, some of which refer to uploads, gets OPTION_LARGE_MEMBERS at
- * this feature level. In a hash or stream, an upload may be just a large value. */
-bool load_may_upload_members(struct reader arguments, uint32_t level);
+extern const struct load_hooks load_hooks;
 
 /* Whether a call with these arguments has a stream's window or messages, and so needs the row's
  * second number. */
@@ -38,9 +33,6 @@ bool load_has_producers(struct reader arguments);
 
 /* Whether a call with these arguments has the mode MORE. */
 bool load_is_continuation(struct reader arguments);
-
-/* As large_elements_fit, for a call with these arguments. */
-bool load_elements_fit(struct reader arguments, size_t member_max);
 
 /* Encodes a key's idle seconds or frequency, for eviction, as the call's `last`. An argument of -1
  * means not given. Usage is not part of the state, so older servers may ignore it. */

@@ -1,6 +1,7 @@
 #include "types/dump/needs.h"
 
 #include "types/rdb/format.h"
+#include "types/transfer.h"
 
 #include <ctype.h>
 
@@ -8,9 +9,9 @@ STATIC_CHECK(1 << VALUE_TYPES <= NEED_FIELD_TTLS, "each type has its own bit");
 
 uint32_t needs_of_item(const struct item *item, uint64_t time_ms)
 {
-    const struct value_kind *kind = value_kind(item->type);
-    return (kind->module != NULL ? type_bit(item->type & ITEM_TYPE) : 0) |
-           (kind->needs != NULL ? kind->needs(item, time_ms) : 0);
+    const struct value_transfer *transfer = value_transfer(item->type);
+    return (value_kind(item->type)->module != NULL ? type_bit(item->type & ITEM_TYPE) : 0) |
+           (transfer->needs != NULL ? transfer->needs(item, time_ms) : 0);
 }
 
 unsigned needs_rdb_version(uint32_t needs)

@@ -80,7 +80,7 @@ static void execute_dump(struct store *store, struct reader *arguments, struct r
         return;
     }
     /* Compressed strings may be much smaller, but nobody can send such a value back. */
-    const bool is_plain = !item_has_trees(item) && value_kind(item->type)->dump_size == NULL;
+    const bool is_plain = !item_has_trees(item) && value_transfer(item->type)->dump_size == NULL;
     const uint64_t weight = is_plain ? item->value.size : dump_weight(item);
     if (fail_if_cancelled(reply)) {
         return;

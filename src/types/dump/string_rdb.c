@@ -1,18 +1,20 @@
 /* Dumps strings in Redis's format, and loads them with KV.LOAD. */
-#include "store/strings/string_kind.h"
 #include "types/dump/dump.h"
+#include "types/dump/load.h"
+#include "types/effects/compare.h"
 #include "types/rdb/write.h"
 
 enum { EMBEDDED_STRING_MAX = 44 }; /* bytes that Redis stores together with the object */
 
-uint8_t string_rdb_type(const struct item *item, uint64_t time_ms)
+static uint8_t string_rdb_type(const struct item *item, uint64_t time_ms)
 {
     (void)item;
     (void)time_ms;
     return RDB_STRING;
 }
 
-void string_dump(const struct item *item, uint64_t time_ms, uint8_t rdb_type, struct buf *out)
+static void string_dump(const struct item *item, uint64_t time_ms, uint8_t rdb_type,
+                        struct buf *out)
 {
     (void)time_ms;
     (void)rdb_type;
@@ -24,7 +26,7 @@ void string_dump(const struct item *item, uint64_t time_ms, uint8_t rdb_type, st
     }
 }
 
-const char *string_encoding(const struct item *item, uint8_t rdb_type)
+static const char *string_encoding(const struct item *item, uint8_t rdb_type)
 {
     int64_t number;
     (void)rdb_type;
@@ -34,10 +36,18 @@ const char *string_encoding(const struct item *item, uint8_t rdb_type)
                                                      : "raw";
 }
 
-bool string_load(struct store *store, struct load *load)
+static bool string_load(struct store *store, struct load *load)
 {
     struct item_place place;
     (void)map_locate(&store->map, load->key, &place);
     store_string(store, &place, load->key, reader_sized(&load->elements), load->expires_ms);
     return true;
 }
+
+const struct value_transfer string_transfer = {
+    .rdb_type = ON_SERVER(string_rdb_type),
+    .dump = ON_SERVER(string_dump),
+    .encoding = ON_SERVER(string_encoding),
+    .forms = {{.word = "string", .width = 1, .is_single = true, .load = ON_SERVER(string_load)}},
+    .emit_diff = ON_SERVER(string_emit_diff),
+};

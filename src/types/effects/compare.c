@@ -1,11 +1,11 @@
 #include "types/effects/compare.h"
 
-#include "store/commands/synonym_tree.h"
 #include "store/tree/item_record.h"
-#include "store/values/value_kind.h"
 #include "types/dump/dump.h"
 #include "types/dump/index_record.h"
 #include "types/dump/needs.h"
+#include "types/dump/synonym_tree.h"
+#include "types/transfer.h"
 
 /* ---- whole values ---- */
 
@@ -38,12 +38,13 @@ static void emit_restore(struct emitter *out, struct emitter_key key, const stru
 static bool try_to_compare(struct emitter *out, struct emitter_key key, const struct item *before,
                            const struct item *after)
 {
-    const struct value_kind *kind = value_kind(after->type);
+    const struct value_transfer *transfer = value_transfer(after->type);
     const struct emitter_state mark = emitter_mark(out);
-    const bool is_expressed = kind->emit_diff != NULL && kind->emit_diff(out, key, before, after);
+    const bool is_expressed =
+        transfer->emit_diff != NULL && transfer->emit_diff(out, key, before, after);
     if (!is_expressed) {
         emitter_rewind(out, &mark);
-    } else if (kind->module != NULL) {
+    } else if (value_kind(after->type)->module != NULL) {
         out->state.needs |= type_bit(after->type & ITEM_TYPE);
     }
     emitter_end_command(out);

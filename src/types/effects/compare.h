@@ -45,4 +45,8 @@ void compare_members(struct emitter *out, struct emitter_key key, const struct i
 /* Whether two values have the same bytes. */
 bool element_values_equal(struct element_value a, struct element_value b);
 
+/* The `emit_diff` of strings: string_effects.c. */
+bool string_emit_diff(struct emitter *out, struct emitter_key key, const struct item *before,
+                      const struct item *after);
+
 #endif

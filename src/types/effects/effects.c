@@ -35,7 +35,7 @@ static struct buf *finished(const struct effects *effects)
     return &effects->journal->sections[JOURNAL_EFFECTS];
 }
 
-void effects_start(struct store *store)
+static void effects_start(struct store *store)
 {
     if (store->effects == NULL) {
         store->effects = memory_new(1, sizeof *store->effects);
@@ -45,12 +45,9 @@ void effects_start(struct store *store)
     }
 }
 
-void effects_stop(struct store *store)
+static void effects_stop(struct store *store)
 {
     struct effects *effects = store->effects;
-    if (effects == NULL) {
-        return;
-    }
     if (effects->is_loading) {
         savepoint_release(&effects->before, &store->map);
     }
@@ -61,7 +58,7 @@ void effects_stop(struct store *store)
     store->effects = NULL;
 }
 
-void effects_set_limit(struct effects *effects, size_t size)
+static void effects_set_limit(struct effects *effects, size_t size)
 {
     effects->out.limit = size;
 }
@@ -104,6 +101,8 @@ struct buf effects_take(struct effects *effects)
 
 /* ---- entries and transactions ---- */
 
+static void effects_after_change(struct store *store);
+
 static void end_loading(struct store *store)
 {
     if (store->effects->is_loading) {
@@ -134,12 +133,12 @@ void effects_end_entry(struct store *store)
     buf_move(finished(store->effects), &out->bytes);
 }
 
-size_t effects_size(const struct effects *effects)
+static size_t effects_size(const struct effects *effects)
 {
     return effects->out.bytes.size + effects->out.fields.size;
 }
 
-void effects_begin_transaction(struct store *store)
+static void effects_begin_transaction(struct store *store)
 {
     if (store->effects->observer != NULL) {
         store->effects->observer->begin_transaction(store->effects->observer);
@@ -149,7 +148,7 @@ void effects_begin_transaction(struct store *store)
     store->effects->transaction = emitter_mark(&store->effects->out);
 }
 
-void effects_roll_back(struct store *store)
+static void effects_roll_back(struct store *store)
 {
     struct effects *effects = store->effects;
     if (effects->observer != NULL) {
@@ -216,7 +215,7 @@ struct buf *effects_trail(struct effects *effects)
     return effects == NULL ? NULL : &effects->out.trail;
 }
 
-void effects_before_change(struct store *store)
+static void effects_before_change(struct store *store)
 {
     if (store->effects->observer == NULL) {
         end_loading(store);
@@ -225,7 +224,7 @@ void effects_before_change(struct store *store)
     }
 }
 
-void effects_after_change(struct store *store)
+static void effects_after_change(struct store *store)
 {
     if (store->effects->observer == NULL) {
         const struct replica replica = replica_of(&store->effects->before);
@@ -292,7 +291,7 @@ static uint64_t digest_of_keys(const struct map *map, const struct command *comm
            (target != command->database ? 2 * map->databases[target].items_digest : 0);
 }
 
-void effects_note_guard(struct effects *effects, const struct command *guard)
+static void effects_note_guard(struct effects *effects, const struct command *guard)
 {
     if (effects->observer != NULL) {
         effects->observer->on_guard(effects->observer, guard);
@@ -344,3 +343,15 @@ void effects_after_write(struct store *store, const struct command *command,
         end_comparison(store, &replica);
     }
 }
+
+const struct effects_hooks effects_hooks = {
+    .start = effects_start,
+    .stop = effects_stop,
+    .set_limit = effects_set_limit,
+    .size = effects_size,
+    .before_change = effects_before_change,
+    .after_change = effects_after_change,
+    .note_guard = effects_note_guard,
+    .begin_transaction = effects_begin_transaction,
+    .roll_back = effects_roll_back,
+};

@@ -26,20 +26,11 @@
 #define TYPES_EFFECTS_EFFECTS_H
 
 #include "store/commands/store.h"
+#include "store/feature.h"
 
 enum { EFFECTS_LIMIT_DEFAULT = 64 * 1024 * 1024 }; /* bytes */
 
-/* Sets store->effects, unless it is set. */
-void effects_start(struct store *store);
-
-/* Frees store->effects, if it is set. This may be called between any two writes. */
-void effects_stop(struct store *store);
-
 /* ---- for the consumer ---- */
-
-/* Sets how many bytes the effects of one entry may have. Their buffer may take twice as much
- * memory, until the next entry. */
-void effects_set_limit(struct effects *effects, size_t size);
 
 /* These two are about the last entry, and take NULL. */
 struct slice effects_bytes(const struct effects *effects);
@@ -73,32 +64,18 @@ void effects_observe(struct effects *effects, struct write_observer *observer);
  * entry executes. The last entry of a series executes the whole series. */
 uint64_t effects_observed_position(const struct effects *effects);
 
-/* ---- for the state machine, only if store->effects is set ---- */
-
-void effects_begin_entry(struct effects *effects);
-void effects_end_entry(struct store *store);
-
-/* Returns a size that grows with each effect of the current entry. */
-size_t effects_size(const struct effects *effects);
-
-/* Call these around each write that is not a batch. The pairs do not nest. */
-void effects_before_write(struct store *store, const struct command *command);
-void effects_after_write(struct store *store, const struct command *command,
-                         const struct reply *reply);
-
 /* Returns a buffer in which the current write may tell its type's `emit_diff` where to look, or
  * NULL. It must only make the comparison faster. Takes NULL. */
 struct buf *effects_trail(struct effects *effects);
 
-/* Call these around changes that no command makes, such as a purge. */
-void effects_before_change(struct store *store);
-void effects_after_change(struct store *store);
+/* ---- for the state machine: store/feature.h has the contracts ---- */
 
-/* Call it for each guard that holds. */
-void effects_note_guard(struct effects *effects, const struct command *guard);
+void effects_begin_entry(struct effects *effects);
+void effects_end_entry(struct store *store);
+void effects_before_write(struct store *store, const struct command *command);
+void effects_after_write(struct store *store, const struct command *command,
+                         const struct reply *reply);
 
-/* effects_roll_back drops the effects since effects_begin_transaction. */
-void effects_begin_transaction(struct store *store);
-void effects_roll_back(struct store *store);
+extern const struct effects_hooks effects_hooks;
 
 #endif

@@ -1,5 +1,5 @@
 /* The commands that repeat changes of strings on a replica. */
-#include "store/strings/string_kind.h"
+#include "types/effects/compare.h"
 
 static void emit_string(struct emitter *out, struct emitter_key key, const struct item *item)
 {

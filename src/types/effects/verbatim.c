@@ -23,7 +23,7 @@ static const struct item *find_or_delete(struct emitter *out, const struct execu
     return item;
 }
 
-void verbatim_string(struct emitter *out, const struct executed_write *write)
+static void verbatim_string(struct emitter *out, const struct executed_write *write)
 {
     struct item room;
     const struct item *item = find_or_delete(out, write, &room);
@@ -32,7 +32,7 @@ void verbatim_string(struct emitter *out, const struct executed_write *write)
     }
 }
 
-void verbatim_expiry(struct emitter *out, const struct executed_write *write)
+static void verbatim_expiry(struct emitter *out, const struct executed_write *write)
 {
     struct item room;
     const struct item *item = find_or_delete(out, write, &room);
@@ -41,20 +41,20 @@ void verbatim_expiry(struct emitter *out, const struct executed_write *write)
     }
 }
 
-void verbatim_append(struct emitter *out, const struct executed_write *write)
+static void verbatim_append(struct emitter *out, const struct executed_write *write)
 {
     emitter_key_command(out, "APPEND", key_of(write->command));
     emitter_bytes(out, write->command->value);
 }
 
-void verbatim_set_range(struct emitter *out, const struct executed_write *write)
+static void verbatim_set_range(struct emitter *out, const struct executed_write *write)
 {
     emitter_key_command(out, "SETRANGE", key_of(write->command));
     emitter_number(out, write->command->number);
     emitter_bytes(out, write->command->value);
 }
 
-void verbatim_copy(struct emitter *out, const struct executed_write *write)
+static void verbatim_copy(struct emitter *out, const struct executed_write *write)
 {
     const struct command *command = write->command;
     const uint8_t database = command_target_database(command);
@@ -69,7 +69,7 @@ void verbatim_copy(struct emitter *out, const struct executed_write *write)
     }
 }
 
-void verbatim_rename(struct emitter *out, const struct executed_write *write)
+static void verbatim_rename(struct emitter *out, const struct executed_write *write)
 {
     const struct command *command = write->command;
     const uint8_t database = command_target_database(command);
@@ -85,6 +85,18 @@ void verbatim_rename(struct emitter *out, const struct executed_write *write)
         emitter_key_command(out, "DEL", key_of(command));
     }
 }
+
+static const struct verbatim operations[OPERATIONS] = {
+    [OPERATION_PUT] = {.emit = verbatim_string, .emits_result = true},
+    [OPERATION_DELETE] = {.emit = verbatim_string, .emits_result = true},
+    [OPERATION_ADD] = {.emit = verbatim_string, .emits_result = true},
+    [OPERATION_ADD_FLOAT] = {.emit = verbatim_string, .emits_result = true},
+    [OPERATION_APPEND] = {.emit = verbatim_append},
+    [OPERATION_SET_RANGE] = {.emit = verbatim_set_range},
+    [OPERATION_EXPIRE] = {.emit = verbatim_expiry, .emits_result = true},
+    [OPERATION_RENAME] = {.emit = verbatim_rename},
+    [OPERATION_COPY] = {.emit = verbatim_copy},
+};
 
 /* ---- calls ---- */
 
@@ -164,14 +176,16 @@ verbatim_function *verbatim_find(const struct map *map, const struct command *co
         return NULL;
     }
     const struct command_row *row = command_row(command);
-    if (row->verbatim.emit == NULL || row->verbatim.emits_result) {
-        return row->verbatim.emit;
+    const struct verbatim *verbatim =
+        command_is_call(command->operation) ? &row->verbatim : &operations[command->operation];
+    if (verbatim->emit == NULL || verbatim->emits_result) {
+        return verbatim->emit;
     }
     const bool is_known = !command_is_call(command->operation) || command->number == row->number ||
-                          command->number <= row->verbatim.number_max;
+                          command->number <= verbatim->number_max;
     const bool has_arguments = (command->options & OPTION_UPLOADED) == 0;
     const bool is_accepted =
         is_known && has_arguments &&
-        (row->verbatim.accepts == NULL || row->verbatim.accepts(reader_of(command->arguments)));
-    return is_accepted && replica_sees_same_keys(map, command) ? row->verbatim.emit : NULL;
+        (verbatim->accepts == NULL || verbatim->accepts(reader_of(command->arguments)));
+    return is_accepted && replica_sees_same_keys(map, command) ? verbatim->emit : NULL;
 }

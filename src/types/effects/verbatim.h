@@ -1,7 +1,7 @@
 /*
  * The writes that are translated without a comparison of states. That saves the savepoint, and
  * keeps the effects of commands such as RENAME or LREM as small as the commands themselves. The
- * field `verbatim` of a command's row names its function.
+ * field `verbatim` of a call's row names its function.
  */
 #ifndef TYPES_EFFECTS_VERBATIM_H
 #define TYPES_EFFECTS_VERBATIM_H
@@ -19,14 +19,6 @@ struct executed_write {
 /* Call this before the write. Returns the function that emits it afterwards, or NULL if the states
  * must be compared. */
 verbatim_function *verbatim_find(const struct map *map, const struct command *command);
-
-/* The functions of operations. */
-void verbatim_string(struct emitter *out, const struct executed_write *write);
-void verbatim_expiry(struct emitter *out, const struct executed_write *write);
-void verbatim_append(struct emitter *out, const struct executed_write *write);
-void verbatim_set_range(struct emitter *out, const struct executed_write *write);
-void verbatim_copy(struct emitter *out, const struct executed_write *write);
-void verbatim_rename(struct emitter *out, const struct executed_write *write);
 
 /* Emits a call unchanged. */
 void verbatim_call(struct emitter *out, const struct executed_write *write);

@@ -22,4 +22,7 @@ bool hash_delete(struct collection *hash, struct slice field);
 void set_field_expiry(struct store *store, struct collection *hash, const struct element *field,
                       struct slice name, uint64_t expires_ms);
 
+/* Puts the value of a field that exists: an outline_function (store/executor/outline.h). */
+void put_outlined_field(struct store *store, struct slice key, struct slice name);
+
 #endif

@@ -18,20 +18,8 @@ static const char *encoding(const struct item *item, uint8_t rdb_type)
     return "raw";
 }
 
-const struct value_kind json_kind = {
-    .name = "ReJSON-RL",
-    .noun = "a JSON document",
-    .group = "json",
-    .read_command = "json.get",
-    .read_arguments = "",
-    .level = LEVEL_MODULE_TYPES,
-    .event_class = EVENT_MODULE,
-    .shape = {.is_sorted = true, .has_values = true},
-    .length = ON_SERVER(length),
-    .is_sound = ON_SERVER(document_is_sound),
-    .module = "ReJSON-RL",
+static const struct value_transfer transfer = {
     .module_version = JSON_RDB_TEXT,
-    .module_name = "ReJSON",
     .read_module = ON_SERVER(document_read_module),
     .dump = ON_SERVER(document_dump),
     .dump_size = ON_SERVER(document_dump_size),
@@ -45,4 +33,20 @@ const struct value_kind json_kind = {
                .prepare = ON_SERVER(document_prepare_load),
                .load = ON_SERVER(document_load)}},
     .repair = SERVER_OBJECT(document_repair),
+};
+
+const struct value_kind json_kind = {
+    .name = "ReJSON-RL",
+    .noun = "a JSON document",
+    .group = "json",
+    .read_command = "json.get",
+    .read_arguments = "",
+    .level = LEVEL_MODULE_TYPES,
+    .event_class = EVENT_MODULE,
+    .shape = {.is_sorted = true, .has_values = true},
+    .length = ON_SERVER(length),
+    .is_sound = ON_SERVER(document_is_sound),
+    .module = "ReJSON-RL",
+    .module_name = "ReJSON",
+    .transfer = &transfer,
 };

@@ -1,4 +1,5 @@
-/* The functions in the row of JSON documents: store/values/value_kind.h has their contracts. */
+/* The functions in the row of JSON documents: store/values/value_kind.h and types/transfer.h have
+ * their contracts. */
 #ifndef TYPES_JSON_JSON_KIND_H
 #define TYPES_JSON_JSON_KIND_H
 

@@ -1,4 +1,5 @@
-/* The functions in the row of lists: store/values/value_kind.h has their contracts. */
+/* The functions in the row of lists: store/values/value_kind.h and types/transfer.h have their
+ * contracts. */
 #ifndef TYPES_LIST_LIST_KIND_H
 #define TYPES_LIST_LIST_KIND_H
 

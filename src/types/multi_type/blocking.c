@@ -8,11 +8,12 @@
 #include "base/number.h"
 #include "store/commands/arguments.h"
 #include "store/commands/call.h"
-#include "store/commands/waits.h"
 #include "types/effects/verbatim.h"
 #include "types/list/list_commands.h"
+#include "types/multi_type/multi_type.h"
 #include "types/sorted_set/sorted_set.h"
 #include "types/sorted_set/sorted_set_reply.h"
+#include "types/stream/stream_commands.h"
 
 /*
  * Finds the first key that has elements; the last argument is the timeout. Returns false after it
@@ -89,23 +90,9 @@ static void execute_bzmpop(struct store *store, struct reader *arguments, struct
     execute_zmpop(store, arguments, reply);
 }
 
-/* ---- questions about keys ---- */
+/* ---- queries for blocked clients ---- */
 
-uint64_t wait_element_count(struct store *store, uint8_t database, struct slice key, unsigned type,
-                            bool *ret_is_other)
-{
-    map_select(&store->map, database);
-    struct item room;
-    const struct item *item = map_find(&store->map, key, &room);
-    *ret_is_other = item != NULL && (item->type & ITEM_TYPE) != type;
-    if (item == NULL || *ret_is_other) {
-        return 0;
-    }
-    const struct collection collection = collection_of_item(item, map_expiry_time(&store->map));
-    return elements_count(&collection.elements);
-}
-
-uint64_t wait_added_elements(const struct command *command, unsigned *ret_type)
+static uint64_t added_elements(const struct command *command, unsigned *ret_type)
 {
     const char *name = command_is_call(command->operation) ? command_name(command) : "";
     if (strcmp(name, "lpush") == 0 || strcmp(name, "rpush") == 0) {
@@ -119,7 +106,7 @@ uint64_t wait_added_elements(const struct command *command, unsigned *ret_type)
     return 0;
 }
 
-uint64_t wait_taken_elements(const struct command *command)
+static uint64_t taken_elements(const struct command *command)
 {
     struct reader arguments = reader_of(command->arguments);
     int64_t count = 1;
@@ -134,13 +121,15 @@ uint64_t wait_taken_elements(const struct command *command)
     return count < 1 ? 1 : least((uint64_t)count, UINT32_MAX);
 }
 
-bool wait_has_type(struct store *store, uint8_t database, struct slice key, unsigned type)
-{
-    map_select(&store->map, database);
-    struct item room;
-    const struct item *item = map_find(&store->map, key, &room);
-    return item != NULL && (item->type & ITEM_TYPE) == type;
-}
+const struct wait_queries wait_queries = {
+    .added_elements = added_elements,
+    .taken_elements = taken_elements,
+    .fix_stream_ids = wait_fix_stream_ids,
+    .can_read_group = wait_can_read_group,
+    .find_stream = wait_find_stream,
+    .group_reader = wait_group_reader,
+    .group_state = wait_group_state,
+};
 
 /* ---- for replicas ---- */
 

@@ -9,6 +9,7 @@
 #include "store/large_values/large_elements.h"
 #include "store/values/field_expiry.h"
 #include "store/values/value_kind.h"
+#include "types/multi_type/multi_type.h"
 #include "types/sorted_set/sorted_set.h"
 
 /* Returns a member of a small sorted set as an element of `members`. */

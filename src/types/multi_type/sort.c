@@ -20,6 +20,7 @@
 #include "store/slots/ownership.h"
 #include "store/values/field_expiry.h"
 #include "types/list/list_commands.h"
+#include "types/multi_type/multi_type.h"
 #include "types/sorted_set/sorted_set.h"
 
 struct sort_options {

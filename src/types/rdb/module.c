@@ -1,8 +1,8 @@
 #include "types/rdb/module.h"
 
 #include "base/fixed_text.h"
-#include "store/values/value_kind.h"
 #include "types/rdb/write.h"
+#include "types/transfer.h"
 
 enum { VERSION_BITS = 10, LETTER_BITS = 6 };
 
@@ -139,7 +139,7 @@ bool rdb_read_module_value(struct rdb_input *input, struct rdb_sink *sink)
     }
     input->has_module_id = false;
     const unsigned version = input->module_id % (1 << VERSION_BITS);
-    if (!value_kinds[kind - RDB_KIND_KNOWN_MODULE]->read_module(input, version, sink)) {
+    if (!value_transfer(kind - RDB_KIND_KNOWN_MODULE)->read_module(input, version, sink)) {
         return false;
     }
     if (rdb_read_length(input) != RDB_MODULE_END) {

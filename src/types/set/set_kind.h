@@ -1,4 +1,5 @@
-/* The functions in the row of sets: store/values/value_kind.h has their contracts. */
+/* The functions in the row of sets: store/values/value_kind.h and types/transfer.h have their
+ * contracts. */
 #ifndef TYPES_SET_SET_KIND_H
 #define TYPES_SET_SET_KIND_H
 

@@ -10,6 +10,18 @@ static struct shown_element show(const struct element *element)
         .content = string_value_of_bytes(scored.member), .has_score = true, .score = scored.score};
 }
 
+static const struct value_transfer transfer = {
+    .rdb_type = ON_SERVER(sorted_set_rdb_type),
+    .dump = ON_SERVER(sorted_set_dump),
+    .encoding = ON_SERVER(sorted_set_encoding),
+    .forms = {{.word = "zset",
+               .width = 2,
+               .is_valid = ON_SERVER(sorted_set_load_is_valid),
+               .load = ON_SERVER(sorted_set_load)}},
+    .emit_diff = ON_SERVER(sorted_set_emit_diff),
+    .repair = SERVER_OBJECT(sorted_set_repair),
+};
+
 const struct value_kind sorted_set_kind = {
     .name = "zset",
     .noun = "a sorted set",
@@ -25,14 +37,6 @@ const struct value_kind sorted_set_kind = {
     .length = ON_SERVER(collection_length),
     .check_index = ON_SERVER(sorted_set_check),
     .append = ON_SERVER(sorted_set_append),
-    .rdb_type = ON_SERVER(sorted_set_rdb_type),
-    .dump = ON_SERVER(sorted_set_dump),
-    .encoding = ON_SERVER(sorted_set_encoding),
-    .forms = {{.word = "zset",
-               .width = 2,
-               .is_valid = ON_SERVER(sorted_set_load_is_valid),
-               .load = ON_SERVER(sorted_set_load)}},
-    .emit_diff = ON_SERVER(sorted_set_emit_diff),
     .show = ON_SERVER(show),
-    .repair = SERVER_OBJECT(sorted_set_repair),
+    .transfer = &transfer,
 };

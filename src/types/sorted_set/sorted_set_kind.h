@@ -1,4 +1,5 @@
-/* The functions in the row of sorted sets: store/values/value_kind.h has their contracts. */
+/* The functions in the row of sorted sets: store/values/value_kind.h and types/transfer.h have
+ * their contracts. */
 #ifndef TYPES_SORTED_SET_SORTED_SET_KIND_H
 #define TYPES_SORTED_SET_SORTED_SET_KIND_H
 

@@ -1,23 +1,9 @@
-/* Appends the noted changes to the change stream. store/values/changes.h declares the functions. */
+/* Appends the noted changes to the change stream. store/feature.h has the contracts. */
 #include "store/values/changes.h"
 #include "store/values/map.h"
 #include "types/stream/stream.h"
 
 enum { NO_DATABASE = -1 };
-
-struct changes_size changes_size(const struct map *map)
-{
-    struct item room;
-    const struct item *item = map_has_change_stream(map)
-                                  ? items_get(&map->databases[0].items, changes_name(map), &room)
-                                  : NULL;
-    if (item == NULL || (item->type & ITEM_TYPE) != TYPE_STREAM) {
-        return (struct changes_size){0};
-    }
-    const struct collection collection = collection_of_item(item, map->time_ms);
-    return (struct changes_size){.length = stream_of(&collection).length,
-                                 .memory = item_value_memory(item)};
-}
 
 /* ---- appending ---- */
 
@@ -100,7 +86,7 @@ bool changes_append(struct map *map)
 
 /* ---- the name ---- */
 
-const char *changes_refuse_name(struct map *map, struct slice name)
+static const char *refuse_name(struct map *map, struct slice name)
 {
     struct item room;
     map_select(map, 0);
@@ -118,7 +104,7 @@ const char *changes_refuse_name(struct map *map, struct slice name)
                : NULL;
 }
 
-void changes_will_rename(struct map *map, struct slice name)
+static void will_rename(struct map *map, struct slice name)
 {
     map->changes.is_adoptable = false;
     if (!slice_equal(name, changes_name(map)) && !map->changes.is_fork) {
@@ -130,3 +116,6 @@ void changes_will_rename(struct map *map, struct slice name)
         map->changes.needs_reset = name.size > 0;
     }
 }
+
+const struct change_stream_hooks change_stream_hooks = {.refuse_name = refuse_name,
+                                                        .will_rename = will_rename};

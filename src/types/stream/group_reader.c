@@ -1,5 +1,5 @@
 /* Reads the options of a waiting XREADGROUP without a store. stream_read.c checks them. */
-#include "store/commands/waits.h"
+#include "types/stream/stream_commands.h"
 
 #include "base/assert.h"
 #include "base/number.h"

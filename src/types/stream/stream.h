@@ -26,6 +26,7 @@
 #define TYPES_STREAM_STREAM_H
 
 #include "base/limits.h"
+#include "store/feature.h"
 #include "store/values/collection.h"
 
 enum {
@@ -181,5 +182,10 @@ size_t stream_block_read(const struct element *block, struct stream_entry entrie
 
 /* Reads the facts. Returns false if they are damaged. */
 bool stream_facts_read(struct slice value, struct stream *ret_stream);
+
+/* ---- change_stream.c ---- */
+
+bool changes_append(struct map *map);
+extern const struct change_stream_hooks change_stream_hooks;
 
 #endif

@@ -4,6 +4,7 @@
 
 #include "base/feature_level.h"
 #include "store/commands/arguments.h"
+#include "store/commands/waits.h"
 #include "store/encoding/command_row.h"
 #include "types/stream/stream_groups.h"
 #include "types/stream/stream_producers.h"
@@ -197,5 +198,15 @@ void execute_xreadgroup(struct store *store, struct reader *arguments, struct re
 void execute_xrevrange(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_xsetid(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_xtrim(struct store *store, struct reader *arguments, struct reply *reply);
+
+/* ---- read_waits.c, group_reader.c: members of struct wait_queries ---- */
+
+void wait_fix_stream_ids(struct store *store, struct slice command, struct buf *ret_command);
+bool wait_can_read_group(struct store *store, struct slice command, uint64_t now_ms);
+size_t wait_find_stream(struct store *store, struct slice command, uint64_t now_ms,
+                        enum group_state *ret_state);
+struct group_reader wait_group_reader(struct slice command);
+enum group_state wait_group_state(struct store *store, const struct group_reader *reader,
+                                  struct slice key, uint64_t now_ms, uint64_t *ret_pause_ms);
 
 #endif

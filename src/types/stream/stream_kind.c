@@ -8,6 +8,21 @@ static uint64_t length(const struct collection *collection)
     return stream_of(collection).length;
 }
 
+static const struct value_transfer transfer = {
+    .needs = ON_SERVER(stream_needs),
+    .rdb_type = ON_SERVER(stream_rdb_type),
+    .dump = ON_SERVER(stream_dump),
+    .encoding = ON_SERVER(stream_encoding),
+    .forms = {{.word = "stream",
+               .width = 1,
+               .large = 1,
+               .fits = stream_part_fits,
+               .is_valid = ON_SERVER(stream_part_is_valid),
+               .load = ON_SERVER(stream_load)}},
+    .emit_diff = ON_SERVER(stream_emit_diff),
+    .repair = SERVER_OBJECT(stream_repair),
+};
+
 const struct value_kind stream_kind = {
     .name = "stream",
     .noun = "a stream",
@@ -23,16 +38,5 @@ const struct value_kind stream_kind = {
               .second_tree = SECOND_TREE_STORED},
     .length = ON_SERVER(length),
     .is_sound = ON_SERVER(stream_is_sound),
-    .needs = ON_SERVER(stream_needs),
-    .rdb_type = ON_SERVER(stream_rdb_type),
-    .dump = ON_SERVER(stream_dump),
-    .encoding = ON_SERVER(stream_encoding),
-    .forms = {{.word = "stream",
-               .width = 1,
-               .large = 1,
-               .fits = stream_part_fits,
-               .is_valid = ON_SERVER(stream_part_is_valid),
-               .load = ON_SERVER(stream_load)}},
-    .emit_diff = ON_SERVER(stream_emit_diff),
-    .repair = SERVER_OBJECT(stream_repair),
+    .transfer = &transfer,
 };

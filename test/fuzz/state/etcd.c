@@ -9,7 +9,6 @@
 #include "etcd/state/messages.h"
 #include "etcd/state/range.h"
 #include "store/commands/call.h"
-#include "store/records/etcd_import.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -13,6 +13,7 @@
 #include "store/commands/operations.h"
 #include "store/encoding/command_iterator.h"
 #include "store/encoding/reply_value.h"
+#include "store/feature.h"
 #include "store/values/element_value.h"
 #include "types/dump/dump.h"
 #include "types/dump/needs.h"
@@ -291,14 +292,14 @@ void mirror_before_entry(struct run *run, uint64_t index)
     kv_note_effects(run->leader, true);
     kv_note_effects(run->follower, index % 4 != 0);
     if (index % 4 != 0) {
-        effects_set_limit(kv_store(run->follower)->effects,
-                          has_low_limit(index) ? LOW_LIMIT : EFFECTS_LIMIT_DEFAULT);
+        features_effects()->set_limit(kv_store(run->follower)->effects,
+                                      has_low_limit(index) ? LOW_LIMIT : EFFECTS_LIMIT_DEFAULT);
     }
 }
 
 void mirror_after_entry(struct run *run, bool has_changed)
 {
-    const struct slice effects = kv_last_effects(run->leader);
+    const struct slice effects = effects_bytes(kv_store(run->leader)->effects);
     const struct effects *second = kv_store(run->follower)->effects;
     if (effects_are_lost(second)) {
         CHECK(has_low_limit(kv_applied_index(run->leader)) && effects_bytes(second).size == 0);

@@ -11,6 +11,7 @@
 #include "store/kv/fork_result.h"
 #include "store/large_values/uploads.h"
 #include "types/dump/dump.h"
+#include "types/effects/effects.h"
 #include "types/hash/hash_fields.h"
 
 #include <stdio.h>
@@ -109,7 +110,8 @@ static void check_adoption(struct run *run, struct kv *fork, struct kv *before)
         CHECK(kv_has_new_changes(before) == kv_has_new_changes(run->leader));
         CHECK(slice_equal(kv_last_events(before), kv_last_events(run->leader)));
         CHECK(kv_store(before)->effects == NULL ||
-              slice_equal(kv_last_effects(before), kv_last_effects(run->leader)));
+              slice_equal(effects_bytes(kv_store(before)->effects),
+                          effects_bytes(kv_store(run->leader)->effects)));
         CHECK(slice_equal(kv_journal_take(before, JOURNAL_TRACKING),
                           kv_journal_take(run->leader, JOURNAL_TRACKING)));
         run_reached(run, EVENT_SCRIPT_ADOPTED);

@@ -7,6 +7,7 @@
 #include "store/executor/fork_notes.h"
 #include "store/kv/fork_result.h"
 #include "store/values/usage.h"
+#include "types/effects/effects.h"
 
 #include <stdio.h>
 
@@ -338,7 +339,8 @@ static void adopted_entries_have_the_output_of_executed_ones(void **state)
         assert_int_equal(kv_reported_revision(kv), kv_revision(other.kv));
         assert_true(kv_has_new_changes(kv));
         expect_same_output(kv_last_events(kv), kv_last_events(other.kv));
-        expect_same_output(kv_last_effects(kv), kv_last_effects(other.kv));
+        expect_same_output(effects_bytes(kv_store(kv)->effects),
+                           effects_bytes(kv_store(other.kv)->effects));
         expect_same_output(kv_journal_take(kv, JOURNAL_TRACKING),
                            kv_journal_take(other.kv, JOURNAL_TRACKING));
     }

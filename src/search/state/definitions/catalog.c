@@ -4,9 +4,9 @@
 
 #include "base/amounts.h"
 #include "search/state/definitions/synonym_list.h"
-#include "store/commands/synonym_tree.h"
 #include "store/users/check.h"
 #include "types/dump/index_record.h"
+#include "types/dump/synonym_tree.h"
 
 enum { KEY_ROOM = 1 + INDEX_NAME_SIZE_MAX, QUOTED_SIZE_MAX = 64 };
 

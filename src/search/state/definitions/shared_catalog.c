@@ -7,6 +7,7 @@
 #include "base/amounts.h"
 #include "search/state/definitions/synonym_list.h"
 #include "store/slots/shared_items.h"
+#include "types/dump/synonym_tree.h"
 
 /* ---- changes at shard 0 ---- */
 
@@ -74,7 +75,7 @@ static bool synonyms_are_valid(struct slice list)
     return list.size > 0 && reader_finished(&rest);
 }
 
-bool shared_catalog_item_is_valid(struct slice key, struct slice value)
+static bool item_is_valid(struct slice key, struct slice value)
 {
     if (key.size == 0 || !name_is_valid(catalog_name_of(key))) {
         return false;
@@ -84,3 +85,9 @@ bool shared_catalog_item_is_valid(struct slice key, struct slice value)
                ? name_is_valid(value)
                : key.data[0] == CATALOG_SYNONYMS && synonyms_are_valid(value);
 }
+
+const struct catalog_hooks catalog_hooks = {
+    .is_valid = item_is_valid,
+    .size = index_item_size,
+    .flatten = synonym_trees_flatten,
+};

@@ -6,7 +6,7 @@
  *
  * Only the ASCII letters of a term are in lower case, because log entries must not depend on a
  * version of Unicode. The item is never empty. A long list may be stored as a tree instead:
- * store/commands/synonym_tree.h.
+ * types/dump/synonym_tree.h.
  */
 #ifndef SEARCH_STATE_DEFINITIONS_SYNONYMS_H
 #define SEARCH_STATE_DEFINITIONS_SYNONYMS_H

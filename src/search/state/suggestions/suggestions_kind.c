@@ -76,6 +76,18 @@ static struct shown_element show(const struct element *element)
                                   .score = (double)suggestion.score};
 }
 
+static const struct value_transfer transfer = {
+    .module_version = SUGGESTIONS_RDB_PAYLOADS,
+    .read_module = ON_SERVER(suggestions_read_module),
+    .dump = ON_SERVER(suggestions_dump),
+    .encoding = ON_SERVER(encoding),
+    .forms = {{.word = "trietype0",
+               .width = 3,
+               .is_valid = ON_SERVER(suggestions_load_is_valid),
+               .load = ON_SERVER(suggestions_load)}},
+    .emit_diff = ON_SERVER(emit_diff),
+};
+
 const struct value_kind suggestions_kind = {
     .name = "trietype0",
     .noun = "a suggestion dictionary",
@@ -88,15 +100,7 @@ const struct value_kind suggestions_kind = {
     .check_index = ON_SERVER(summaries_check),
     .append = ON_SERVER(suggestions_append),
     .module = "trietype0",
-    .module_version = SUGGESTIONS_RDB_PAYLOADS,
     .module_name = SEARCH_MODULE,
-    .read_module = ON_SERVER(suggestions_read_module),
-    .dump = ON_SERVER(suggestions_dump),
-    .encoding = ON_SERVER(encoding),
-    .forms = {{.word = "trietype0",
-               .width = 3,
-               .is_valid = ON_SERVER(suggestions_load_is_valid),
-               .load = ON_SERVER(suggestions_load)}},
-    .emit_diff = ON_SERVER(emit_diff),
     .show = ON_SERVER(show),
+    .transfer = &transfer,
 };

@@ -1,5 +1,5 @@
-/* The functions in the row of suggestion dictionaries. store/values/value_kind.h has their
- * contracts. */
+/* The functions in the row of suggestion dictionaries. store/values/value_kind.h and
+ * types/transfer.h have their contracts. */
 #ifndef SEARCH_STATE_SUGGESTIONS_SUGGESTIONS_KIND_H
 #define SEARCH_STATE_SUGGESTIONS_SUGGESTIONS_KIND_H
 

@@ -7,8 +7,8 @@
  *     as it happened         before   ─► after
  *     without the mistake    intended ─► trial
  */
-#ifndef STORE_VALUES_REPAIR_H
-#define STORE_VALUES_REPAIR_H
+#ifndef TYPES_REPAIR_REPAIR_H
+#define TYPES_REPAIR_REPAIR_H
 
 #include "store/tree/elements_diff.h"
 #include "store/values/collection.h"

@@ -10,8 +10,8 @@
  * The fields have the order of the list. Only snapshots have this form: whatever goes to another
  * cluster or shard is a plain list. Shards copy an item as a whole, so they store no trees.
  */
-#ifndef STORE_COMMANDS_SYNONYM_TREE_H
-#define STORE_COMMANDS_SYNONYM_TREE_H
+#ifndef TYPES_DUMP_SYNONYM_TREE_H
+#define TYPES_DUMP_SYNONYM_TREE_H
 
 #include "base/feature_level.h"
 #include "store/tree/item.h"

@@ -2,7 +2,7 @@
  * repair.h. */
 #include "base/hash.h"
 #include "store/values/element_value.h"
-#include "store/values/value_kind.h"
+#include "types/transfer.h"
 
 /* The names of the members that may differ between two collections. A name may come twice. */
 struct names {
@@ -12,7 +12,7 @@ struct names {
 
 static void names_begin(struct names *names, const struct collection *a, const struct collection *b)
 {
-    names->repair = value_kind(a->type)->repair;
+    names->repair = value_transfer(a->type)->repair;
     elements_diff_begin(&names->diff, &a->elements, &b->elements);
 }
 
@@ -87,7 +87,7 @@ static void note_conflict(struct conflicts *conflicts, struct slice name, bool i
 static bool merge_member(const struct value_merge *merge, struct slice name,
                          struct collection *result)
 {
-    const struct value_repair *repair = value_kind(result->type)->repair;
+    const struct value_repair *repair = value_transfer(result->type)->repair;
     const struct member before = repair->get(&merge->before, name);
     const struct member after = repair->get(&merge->after, name);
     const struct member intended = repair->get(&merge->intended, name);

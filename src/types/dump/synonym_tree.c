@@ -1,4 +1,4 @@
-#include "store/commands/synonym_tree.h"
+#include "types/dump/synonym_tree.h"
 
 #include "base/pause.h"
 #include "store/tree/elements_diff.h"
