@@ -6,6 +6,7 @@
 #include "server/connections/front.h"
 #include "server/logins/login.h"
 
+#include "base/amounts.h"
 #include "base/number.h"
 #include "redis/execute.h"
 
@@ -238,6 +239,31 @@ static void cmd_acl_genpass(const struct handler_call *call)
     }
 }
 
+/* Appends at most `count` entries, the newest first. */
+static void put_log(const struct acl_log *log, size_t count, uint64_t now_ms,
+                    const struct resp_writer *writer)
+{
+    count = count < log->count ? count : log->count;
+    resp_array(writer, count);
+    const struct acl_entry *entry = log->newest;
+    for (size_t i = 0; i < count; i++, entry = entry->older) {
+        resp_map(writer, writer->is_redis_8 ? 10 : 7);
+        resp_field_integer(writer, "count", (int64_t)entry->count);
+        resp_field_string(writer, "reason", entry->reason);
+        resp_field_string(writer, "context", entry->context);
+        resp_field(writer, "object", buf_slice(&entry->object));
+        resp_field(writer, "username", buf_slice(&entry->username));
+        resp_bulk_string(writer, "age-seconds");
+        resp_double(writer, (double)(larger(now_ms, entry->time_ms) - entry->time_ms) / 1000);
+        resp_field(writer, "client-info", buf_slice(&entry->client));
+        if (writer->is_redis_8) {
+            resp_field_integer(writer, "entry-id", (int64_t)entry->id);
+            resp_field_integer(writer, "timestamp-created", (int64_t)entry->created_ms);
+            resp_field_integer(writer, "timestamp-last-updated", (int64_t)entry->time_ms);
+        }
+    }
+}
+
 static void cmd_acl_log(const struct handler_call *call)
 {
     struct acl_log *log = &call->front->users->acl_log;
@@ -250,7 +276,7 @@ static void cmd_acl_log(const struct handler_call *call)
     } else if (call->request->count == 3 && !number_parse(call->request->arguments[2], &count)) {
         resp_error(call->writer, "ERR value is not an integer or out of range");
     } else {
-        acl_log_put(log, count < 0 ? 0 : (size_t)count, io_wall_ms(call->front->io), call->writer);
+        put_log(log, count < 0 ? 0 : (size_t)count, io_wall_ms(call->front->io), call->writer);
     }
 }
 

@@ -17,13 +17,12 @@ extern const struct command_rows redis_acl_rows, redis_admin_rows, redis_blocked
     redis_tracking_rows, redis_transactions_rows, redis_wait_rows;
 
 const struct command_rows *const redis_front_rows[] = {
-    &redis_acl_rows,          &redis_admin_rows,       &redis_blocked_rows,
-    &redis_client_rows,       &redis_config_rows,      &redis_connection_rows,
-    &redis_debug_rows,        &redis_info_rows,        &redis_latency_rows,
-    &redis_memory_rows,       &redis_monitor_rows,     &redis_pause_rows,
-    &redis_pubsub_rows,       &redis_replication_rows, &redis_sentinel_rows,
-    &redis_server_rows,       &redis_slowlog_rows,     &redis_tracking_rows,
-    &redis_transactions_rows, &redis_wait_rows,        NULL,
+    &redis_acl_rows,     &redis_admin_rows,       &redis_blocked_rows,      &redis_client_rows,
+    &redis_config_rows,  &redis_connection_rows,  &redis_debug_rows,        &redis_info_rows,
+    &redis_latency_rows, &redis_memory_rows,      &redis_monitor_rows,      &redis_pause_rows,
+    &redis_pubsub_rows,  &redis_replication_rows, &redis_sentinel_rows,     &redis_server_rows,
+    &redis_slowlog_rows, &redis_tracking_rows,    &redis_transactions_rows, &redis_wait_rows,
+    &redis_command_rows, &redis_container_rows,   &redis_refused_rows,      NULL,
 };
 
 const struct redis_index *redis_index_of(const struct front *front)

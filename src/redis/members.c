@@ -3,10 +3,10 @@
  */
 #include "redis/members.h"
 
+#include "redis/state/handlers.h"
 #include "server/connections/front.h"
 #include "shards/shards.h"
 #include "shards/slot_check.h"
-#include "store/commands/command_table.h"
 
 #include <inttypes.h>
 #include <stdio.h>

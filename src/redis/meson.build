@@ -6,6 +6,7 @@ redis_state_sources = files(
     'state/cmd_command.c',
     'state/command_stats.c',
     'state/container_rows.c',
+    'state/handlers.c',
     'state/missing_features.c',
     'state/pattern_index.c',
     'state/refused_rows.c',

@@ -2,8 +2,8 @@
 #ifndef REDIS_SLOWLOG_H
 #define REDIS_SLOWLOG_H
 
+#include "redis/state/handlers.h"
 #include "redis/state/secrets.h"
-#include "store/commands/command_table.h"
 
 struct slow_entry;
 

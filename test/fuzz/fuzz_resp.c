@@ -8,8 +8,8 @@
 #include "base/prng.h"
 #include "base/slots.h"
 #include "redis/connection.h"
+#include "redis/state/handlers.h"
 #include "server/feature.h"
-#include "store/commands/command_table.h"
 
 #include <stdlib.h>
 

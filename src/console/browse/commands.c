@@ -8,9 +8,9 @@
  */
 #include "base/json.h"
 #include "console/browse/reply.h"
+#include "redis/state/handlers.h"
 #include "server/connections/front.h"
 #include "server/logins/login.h"
-#include "store/commands/command_table.h"
 #include "store/users/check.h"
 
 /* Whether the user may run the command with some keys or channels. */

@@ -34,7 +34,7 @@
 #include "redis/client_state/tracked_keys.h"
 #include "redis/client_state/tracked_prefixes.h"
 #include "redis/hooks.h"
-#include "store/commands/command_table.h"
+#include "redis/state/handlers.h"
 
 struct client_connection;
 struct kv;

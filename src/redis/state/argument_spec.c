@@ -5,7 +5,7 @@
  * COMMAND DOCS must also name blocks and choices, although no client shows these names. A block or
  * a choice takes the name of its first value.
  */
-#include "store/commands/command_table.h"
+#include "redis/state/handlers.h"
 
 #include "base/assert.h"
 #include "redis/state/syntax.h"

@@ -7,7 +7,7 @@
  *     name │ arity │ set of flags │ first key │ last key │ step │ set of categories │ set of tips
  *     │ set of key specifications │ subcommands, each the same again
  */
-#include "store/commands/command_table.h"
+#include "redis/state/handlers.h"
 
 #include "base/assert.h"
 #include "base/glob.h"

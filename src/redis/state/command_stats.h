@@ -7,7 +7,7 @@
 #define REDIS_STATE_COMMAND_STATS_H
 
 #include "base/histogram.h"
-#include "store/commands/command_table.h"
+#include "redis/state/handlers.h"
 
 enum command_outcome {
     COMMAND_OK,

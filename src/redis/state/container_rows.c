@@ -1,5 +1,5 @@
 /* The commands that only have subcommands, and the HELP of each, which cmd_command.c answers. */
-#include "store/commands/command_table.h"
+#include "redis/state/handlers.h"
 
 /* In both macros, the other arguments are the group, the version, and other fields of the row. */
 #define HELP_ROW(container, ...)                                                                   \

@@ -2,9 +2,9 @@
 #ifndef REDIS_STATE_MESSAGE_LIMIT_H
 #define REDIS_STATE_MESSAGE_LIMIT_H
 
+#include "redis/state/handlers.h"
 #include "redis/state/resp/resp_write.h"
 #include "redis/state/subscriptions.h"
-#include "store/commands/command_table.h"
 
 enum {
     PUBLISHED_TEXT_MAX = LIMIT(64 * 1024 * 1024, 32 * 1024), /* bytes of a message */

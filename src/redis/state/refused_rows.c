@@ -1,6 +1,6 @@
 /* Commands of Redis that make no sense here. Their rows have a refusal, which says what to do
  * instead. */
-#include "store/commands/command_table.h"
+#include "redis/state/handlers.h"
 
 #define REFUSED(...) HANDLER(.refusal = __VA_ARGS__)
 #define HAS_NO_MASTER                                                                              \

@@ -4,7 +4,7 @@
 
 #include "base/local_keys.h"
 #include "base/slots.h"
-#include "store/commands/command_table.h"
+#include "redis/state/handlers.h"
 
 /* Iterates over the slots of a request's keys or shard channels. Keys outside database 0 have none,
  * and neither have local keys. */

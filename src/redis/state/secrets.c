@@ -1,7 +1,7 @@
 #include "redis/state/secrets.h"
 
 #include "base/secret.h"
-#include "store/commands/command_table.h"
+#include "redis/state/handlers.h"
 
 /* ---- commands ---- */
 

@@ -5,7 +5,7 @@
 #ifndef REDIS_STATE_TRANSLATE_H
 #define REDIS_STATE_TRANSLATE_H
 
-#include "store/commands/command_table.h"
+#include "redis/state/handlers.h"
 #include "store/commands/rendering.h"
 #include "store/large_values/loans.h"
 

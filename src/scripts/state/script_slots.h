@@ -7,8 +7,8 @@
 #ifndef SCRIPTS_STATE_SCRIPT_SLOTS_H
 #define SCRIPTS_STATE_SCRIPT_SLOTS_H
 
+#include "redis/state/handlers.h"
 #include "redis/state/slot_problems.h"
-#include "store/commands/command_table.h"
 
 struct map;
 

@@ -12,6 +12,7 @@
 #define SCRIPTS_STATE_SCRIPT_STATE_H
 
 #include "base/prng.h"
+#include "redis/state/handlers.h"
 #include "redis/state/subscriptions.h"
 #include "redis/state/translate.h"
 #include "scripts/state/script_calls.h"
@@ -19,7 +20,6 @@
 #include "scripts/state/script_slots.h"
 #include "scripts/state/script_time.h"
 #include "scripts/state/script_tracking.h"
-#include "store/commands/command_table.h"
 #include "store/encoding/origin.h"
 #include "store/kv/kv.h"
 #include "store/large_values/uploads.h"

@@ -12,7 +12,7 @@
 #define SCRIPTS_STATE_SCRIPT_TRACKING_H
 
 #include "base/feature_level.h"
-#include "store/commands/command_table.h"
+#include "redis/state/handlers.h"
 
 /* A zeroed struct is ready for use. Free `keys` at the end. */
 struct script_tracking {

@@ -1,22 +1,13 @@
-/*
- * Finds a request's command, and checks the request as far as the command's row allows. Subcommands
- * have rows of their own, "client|list".
- */
+/* Subcommands have rows of their own, with names such as "client|list". */
 #include "store/commands/command_table.h"
 
 #include "base/assert.h"
 #include "base/hash.h"
-#include "base/number.h"
-#include "redis/state/missing_features.h"
 #include "store/commands/call.h"
-#include "store/commands/translation.h"
 
 #include <stdio.h>
 
-enum {
-    NAME_SIZE_MAX = sizeof((struct command_row *)NULL)->name,
-    ERROR_ARGUMENTS_MAX = 128, /* about how many bytes of the arguments an error repeats */
-};
+enum { NAME_SIZE_MAX = sizeof((struct command_row *)NULL)->name };
 
 /* ---- finding ---- */
 
@@ -51,9 +42,6 @@ void redis_index_init(struct redis_index *index, const struct command_rows *cons
     for (; *tables != NULL; tables++) {
         add_rows(index, *tables);
     }
-    add_rows(index, &redis_command_rows);
-    add_rows(index, &redis_container_rows);
-    add_rows(index, &redis_refused_rows);
 }
 
 bool redis_names(const struct command_row *row, struct slice name)
@@ -132,74 +120,6 @@ const struct command_row *redis_find(const struct redis_index *index,
     return redis_find_name(index, slice_of(name, (size_t)size + second.size));
 }
 
-/* ---- checking ---- */
-
-static int clipped(struct slice text, size_t max)
-{
-    return (int)(text.size < max ? text.size : max);
-}
-
-static void put_unknown_subcommand(const struct command_row *container, struct slice subcommand,
-                                   const struct resp_writer *writer)
-{
-    char name[NAME_SIZE_MAX];
-    size_t size = strlen(container->name);
-    CHECK(size < sizeof name);
-    for (size_t i = 0; i <= size; i++) {
-        uint8_t byte = (uint8_t)container->name[i];
-        name[i] = (char)(byte >= 'a' && byte <= 'z' ? byte - 'a' + 'A' : byte);
-    }
-    resp_error(writer, "ERR unknown subcommand '%.*s'. Try %s HELP.",
-               clipped(subcommand, ERROR_ARGUMENTS_MAX), (const char *)subcommand.data, name);
-}
-
-/* As in Redis, the error repeats about ERROR_ARGUMENTS_MAX bytes of the arguments with their
- * quotes, and a zero byte ends an argument. */
-static void put_unknown_command(const struct resp_request *request,
-                                const struct resp_writer *writer)
-{
-    char arguments[ERROR_ARGUMENTS_MAX + sizeof "'' "] = "";
-    size_t size = 0;
-    for (size_t i = 1; i < request->count && size < ERROR_ARGUMENTS_MAX; i++) {
-        struct slice argument = request->arguments[i];
-        int put =
-            snprintf(arguments + size, sizeof arguments - size, "'%.*s' ",
-                     clipped(argument, ERROR_ARGUMENTS_MAX - size), (const char *)argument.data);
-        CHECK(put > 0 && (size_t)put < sizeof arguments - size);
-        size += (size_t)put;
-    }
-    struct slice name = request->arguments[0];
-    resp_error(writer, "ERR unknown command '%.*s', with args beginning with: %s",
-               clipped(name, ERROR_ARGUMENTS_MAX), (const char *)name.data, arguments);
-}
-
-bool redis_check(const struct redis_index *index, const struct command_row *row,
-                 const struct resp_request *request, const struct resp_writer *writer)
-{
-    CHECK(request->count > 0);
-    if (row == NULL) {
-        const struct command_row *first = find_first(index, request);
-        const char *feature = missing_feature_of(request->arguments[0]);
-        if (first != NULL) {
-            put_unknown_subcommand(first, request->arguments[1], writer);
-        } else if (feature != NULL) {
-            resp_error(writer, "ERR unknown command '%.*s': kvapp does not support %s",
-                       SLICE_ARGS(request->arguments[0]), feature);
-        } else {
-            put_unknown_command(request, writer);
-        }
-        return false;
-    }
-    if (!command_row_fits_arity(row, request->count)) {
-        /* A wrong EXEC ends the transaction, too. */
-        const char *kind =
-            redis_id(row) == REDIS_EXEC ? "EXECABORT Transaction discarded because of:" : "ERR";
-        return WITH_ERROR(false, writer, "%s wrong number of arguments for '%s' command", kind,
-                          row->name);
-    }
-    return true;
-}
-
 /* ---- keys ---- */
 
 /* Returns the place of the key behind the last option STORE, or STOREDIST of GEORADIUS. */
@@ -208,8 +128,8 @@ static struct key_range stored_key(const struct command_row *row,
 {
     const bool is_geo = strcmp(row->group, "geo") == 0;
     for (size_t place = request->count - 1; place > 2; place--) {
-        if (redis_argument_is(request->arguments[place - 1], "store") ||
-            (is_geo && redis_argument_is(request->arguments[place - 1], "storedist"))) {
+        if (slice_is_word(request->arguments[place - 1], "store") ||
+            (is_geo && slice_is_word(request->arguments[place - 1], "storedist"))) {
             return (struct key_range){.first = place, .step = 1, .count = 1};
         }
     }
@@ -232,35 +152,4 @@ struct key_places redis_key_places(const struct command_row *row,
         places.ranges[1] = stored_key(row, request);
     }
     return places;
-}
-
-size_t redis_keys(const struct command_row *row, const struct resp_request *request, size_t *places,
-                  size_t max)
-{
-    const struct key_places all = redis_key_places(row, request);
-    const size_t count = key_places_count(&all) < max ? key_places_count(&all) : max;
-    for (size_t i = 0; i < count; i++) {
-        places[i] = key_places_at(&all, i);
-    }
-    return count;
-}
-
-bool redis_parse_database(struct slice argument, const struct resp_writer *writer,
-                          uint8_t *ret_database)
-{
-    const char *error = database_parse(argument, ret_database);
-    if (error != NULL) {
-        resp_error(writer, "%s", error);
-    }
-    return error == NULL;
-}
-
-bool redis_parse_number(struct slice argument, uint64_t *ret_number)
-{
-    int64_t number = 0;
-    if (!number_parse(argument, &number) || number < 0) {
-        return false;
-    }
-    *ret_number = (uint64_t)number;
-    return true;
 }

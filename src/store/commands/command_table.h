@@ -1,14 +1,11 @@
 /*
- * The table of Redis's commands. One row says everything that is known of a command
- * (store/encoding/command_row.h). Each row is defined next to its function: commands on keys in
- * src/types and src/store/commands, and commands for connections, the server and scripts in
- * src/redis.
+ * Finds commands by their names in Redis. The core needs this because ACL rules name commands,
+ * whatever protocol the client speaks. Each row (store/encoding/command_row.h) is defined next to
+ * its function.
  */
 #ifndef STORE_COMMANDS_COMMAND_TABLE_H
 #define STORE_COMMANDS_COMMAND_TABLE_H
 
-#include "redis/state/resp/resp_decode.h"
-#include "redis/state/resp/resp_write.h"
 #include "store/encoding/command_row.h"
 #include "store/tree/item.h"
 
@@ -24,99 +21,11 @@ static inline int redis_version_number(bool is_redis_8)
     return is_redis_8 ? 0x080400 : 0x07000f;
 }
 
-struct handler_call; /* redis/execute.h */
-struct redis_index;
-
-/* Redis lets clients send such a command while it loads its data, or has lost its primary. */
-enum { ROW_ANY_TIME = ROW_LOADING | ROW_STALE };
-
-/* The commands that features and scripts must recognise. A command needs an id only for that. */
-enum redis_id {
-    REDIS_OTHER,
-    REDIS_FOR_STORE, /* The store executes the command, not the connection. */
-    REDIS_ACL_DRYRUN,
-    REDIS_ACL_GETUSER,
-    REDIS_ACL_LIST,
-    REDIS_ACL_USERS,
-    REDIS_AUTH,
-    REDIS_CLIENT_CACHING,
-    REDIS_CLIENT_SETINFO,
-    REDIS_CONFIG_SET,
-    REDIS_DEBUG,
-    REDIS_DISCARD,
-    REDIS_ECHO,
-    REDIS_EVAL,
-    REDIS_EVAL_RO,
-    REDIS_EVALSHA,
-    REDIS_EVALSHA_RO,
-    REDIS_FCALL,
-    REDIS_FCALL_RO, /* The last of those that run a script; the first is REDIS_EVAL. */
-    REDIS_FT_CONFIG,
-    REDIS_EXEC,
-    REDIS_FUNCTION_KILL,
-    REDIS_FUNCTION_STATS,
-    REDIS_HELLO,
-    REDIS_INFO,
-    REDIS_KV_FENCE,
-    REDIS_MULTI,
-    REDIS_PING,
-    REDIS_PSUBSCRIBE,
-    REDIS_PUBLISH,
-    REDIS_PUNSUBSCRIBE,
-    REDIS_QUIT,
-    REDIS_RESET,
-    REDIS_SCRIPT_KILL,
-    REDIS_SCRIPT_LOAD,
-    REDIS_SELECT,
-    REDIS_SPUBLISH,
-    REDIS_SSUBSCRIBE,
-    REDIS_SUBSCRIBE,
-    REDIS_SUNSUBSCRIBE,
-    REDIS_TIME,
-    REDIS_UNSUBSCRIBE,
-    REDIS_WATCH,
-    REDIS_ID_COUNT,
+/* The arguments of a request, the command's name first. They are borrowed. */
+struct resp_request {
+    const struct slice *arguments;
+    size_t count;
 };
-
-/* These append the reply to the writer. The request has passed redis_check. */
-typedef void redis_function(const struct handler_call *call);
-typedef void redis_describe_function(const struct redis_index *index,
-                                     const struct resp_request *request,
-                                     const struct resp_writer *writer);
-
-/* How the connection executes a command itself. Without a function or a refusal, a feature takes
- * the request by its id, as for MULTI and EVAL. */
-struct redis_handler {
-    redis_function *execute;
-    redis_describe_function *describe; /* It needs only the table, so scripts can use it, too. */
-    const char *refusal; /* why the command is always refused, and what to do instead */
-    enum redis_id id;
-};
-
-#define HANDLER(...) (&(const struct redis_handler){__VA_ARGS__})
-
-static inline enum redis_id redis_id(const struct command_row *row)
-{
-    return row->redis != NULL ? row->redis->id : REDIS_FOR_STORE;
-}
-
-static inline bool redis_runs_script(const struct command_row *row)
-{
-    return redis_id(row) >= REDIS_EVAL && redis_id(row) <= REDIS_FCALL_RO;
-}
-
-/* Whether a command may change anything. Publishing counts, because Redis replicates it. */
-static inline bool redis_may_write(const struct command_row *row)
-{
-    return (row->flags & ROW_WRITES) != 0 || redis_id(row) == REDIS_PUBLISH ||
-           redis_id(row) == REDIS_SPUBLISH ||
-           (redis_runs_script(row) && (row->flags & ROW_READS) == 0);
-}
-
-/* The rows that the files in this directory define. */
-extern const struct command_rows redis_command_rows;
-extern const struct command_rows redis_container_rows;
-extern const struct command_rows redis_refused_rows;
 
 /* ---- finding a command ---- */
 
@@ -129,8 +38,7 @@ struct redis_index {
     uint16_t places[REDIS_PLACES]; /* a position in `rows` plus 1; 0: the place is free */
 };
 
-/* Collects the rows of src/types, src/store/commands, this directory, and `tables`, which end
- * with NULL. */
+/* Collects the rows of all data commands (call.h), and of `tables`, which end with NULL. */
 void redis_index_init(struct redis_index *index, const struct command_rows *const *tables);
 
 /*
@@ -156,44 +64,10 @@ static inline const struct command_row *redis_row(const struct redis_index *inde
 /* Returns the position of a row, so that redis_row finds it. */
 size_t redis_row_index(const struct redis_index *index, const struct command_row *row);
 
-/* ---- checking a request ---- */
-
-/*
- * Returns true if the command is known and has a valid number of arguments. Otherwise appends
- * redis-server's error. `row` is the result of redis_find.
- */
-bool redis_check(const struct redis_index *index, const struct command_row *row,
-                 const struct resp_request *request, const struct resp_writer *writer);
+/* ---- keys ---- */
 
 /* Returns the places of a request's keys; none if the number of arguments is wrong. */
 struct key_places redis_key_places(const struct command_row *row,
                                    const struct resp_request *request);
-
-/* Stores the places of at most `max` keys, and returns how many it stored. */
-size_t redis_keys(const struct command_row *row, const struct resp_request *request, size_t *places,
-                  size_t max);
-
-/* ---- describing commands: cmd_command.c, argument_spec.c ---- */
-
-/* Replies to the HELP subcommand of a container. */
-extern redis_describe_function redis_describe_container;
-
-/* Appends the arguments in the form of COMMAND DOCS. The row has a syntax. */
-void redis_put_arguments(const struct command_row *row, const struct resp_writer *writer);
-
-/* ---- reading arguments ---- */
-
-/* Compares an argument with `text`, which is in lower case. Ignores the argument's case. */
-static inline bool redis_argument_is(struct slice argument, const char *text)
-{
-    return slice_is_word(argument, text);
-}
-
-/* Reads the number of a database, or appends an error. */
-bool redis_parse_database(struct slice argument, const struct resp_writer *writer,
-                          uint8_t *ret_database);
-
-/* As number_parse (base/number.h), but rejects negative numbers. */
-bool redis_parse_number(struct slice argument, uint64_t *ret_number);
 
 #endif

@@ -1,8 +1,6 @@
 #include "store/users/accounts.h"
 
 #include "base/memory.h"
-#include "base/number.h"
-#include "store/commands/command_table.h"
 #include "store/encoding/reply_value.h"
 #include "store/records/users.h"
 #include "store/tree/elements_diff.h"
@@ -39,18 +37,6 @@ struct account *account_ref(struct account *account)
 {
     account->references++;
     return account;
-}
-
-void account_put_denial(const struct account *account, const struct command_row *row,
-                        enum access_result result, const char *prefix,
-                        const struct resp_writer *writer)
-{
-    if (result == USER_LACKS_COMMAND) {
-        resp_error(writer, "%s User %s has no permissions to run the '%s' command", prefix,
-                   account->name, row->name);
-    } else {
-        resp_error(writer, "%s No permissions to access a %s", prefix, access_missing(result));
-    }
 }
 
 void account_unref(struct account *account)
@@ -299,8 +285,8 @@ bool accounts_accept(const struct accounts *accounts, struct slice name, struct 
 
 /* ---- requests ---- */
 
-static struct access_request access_request_of(const struct command_row *row,
-                                               const struct resp_request *request)
+struct access_request access_request_of(const struct command_row *row,
+                                        const struct resp_request *request)
 {
     struct access_request wanted = {
         .row = row,
@@ -324,59 +310,4 @@ enum access_result accounts_check(const struct accounts *accounts, const struct 
     return account->is_unlimited
                ? USER_MAY
                : user_check(account->user, &accounts->commands, &wanted, ret_place);
-}
-
-static bool has_star(struct slice pattern)
-{
-    return pattern.size > 0 && memchr(pattern.data, '*', pattern.size) != NULL;
-}
-
-/* Returns how many arguments an option of SORT has with its name, or 0 if it is wrong. */
-static size_t sort_option_size(const struct resp_request *request, size_t at, bool may_store)
-{
-    const struct slice *words = &request->arguments[at];
-    const size_t left = request->count - at;
-    int64_t number;
-    if (redis_argument_is(words[0], "asc") || redis_argument_is(words[0], "desc") ||
-        redis_argument_is(words[0], "alpha")) {
-        return 1;
-    }
-    if (redis_argument_is(words[0], "limit")) {
-        const bool is_valid =
-            left > 2 && number_parse(words[1], &number) && number_parse(words[2], &number);
-        return is_valid ? 3 : 0;
-    }
-    const bool has_value = redis_argument_is(words[0], "by") ||
-                           redis_argument_is(words[0], "get") ||
-                           (redis_argument_is(words[0], "store") && may_store);
-    return has_value && left > 1 ? 2 : 0;
-}
-
-bool accounts_check_sort(const struct accounts *accounts, const struct account *account,
-                         const struct command_row *row, const struct resp_request *request,
-                         const struct resp_writer *writer)
-{
-    if (account->is_unlimited || strncmp(row->name, "sort", 4) != 0) {
-        return true;
-    }
-    const struct access_request wanted = access_request_of(row, request);
-    const bool may_store = (row->flags & ROW_WRITES) != 0;
-    size_t at = 2;
-    while (at < request->count) {
-        const size_t size = sort_option_size(request, at, may_store);
-        if (size == 0) {
-            return true; /* SORT fails at this option, and never executes the later ones. */
-        }
-        const bool is_by = redis_argument_is(request->arguments[at], "by");
-        const bool is_get = redis_argument_is(request->arguments[at], "get");
-        const bool reads_keys = is_get || (is_by && has_star(request->arguments[at + 1]));
-        if (reads_keys && !user_check_prefix(account->user, &accounts->commands, &wanted,
-                                             slice_of(NULL, 0), KEY_READ)) {
-            return WITH_ERROR(false, writer,
-                              "ERR %s option of SORT denied due to insufficient ACL permissions.",
-                              is_by ? "BY" : "GET");
-        }
-        at += size;
-    }
-    return true;
 }

@@ -9,13 +9,10 @@
 #define STORE_USERS_ACCOUNTS_H
 
 #include "base/list.h"
-#include "redis/state/resp/resp_decode.h"
-#include "redis/state/resp/resp_write.h"
+#include "store/commands/command_table.h"
 #include "store/tree/items.h"
 #include "store/users/administrator.h"
 #include "store/users/check.h"
-
-struct redis_index;
 
 struct map;
 
@@ -33,11 +30,6 @@ struct account {
 /* An account never changes: new rules make a new one. The last reference frees it. */
 struct account *account_ref(struct account *account);
 void account_unref(struct account *account); /* may be NULL */
-
-/* Appends an error with Redis 8's text for a request that the user may not make. */
-void account_put_denial(const struct account *account, const struct command_row *row,
-                        enum access_result result, const char *prefix,
-                        const struct resp_writer *writer);
 
 struct accounts {
     struct access_commands commands;
@@ -88,15 +80,13 @@ struct account *accounts_default(const struct accounts *accounts);
 /* Whether one may log in with this name and password. */
 bool accounts_accept(const struct accounts *accounts, struct slice name, struct slice password);
 
+/* Returns what user_check needs to know about a request. */
+struct access_request access_request_of(const struct command_row *row,
+                                        const struct resp_request *request);
+
 /* Whether the user may make the request. *ret_place: see user_check. */
 enum access_result accounts_check(const struct accounts *accounts, const struct account *account,
                                   const struct command_row *row, const struct resp_request *request,
                                   size_t *ret_place);
-
-/* Whether the user may run a SORT with patterns, which can read any key. If not, appends
- * redis-server's error. */
-bool accounts_check_sort(const struct accounts *accounts, const struct account *account,
-                         const struct command_row *row, const struct resp_request *request,
-                         const struct resp_writer *writer);
 
 #endif

@@ -1,25 +1,11 @@
 #include "store/users/acl_log.h"
 
-#include "base/amounts.h"
 #include "base/assert.h"
 #include "base/memory.h"
 
 #include <stdlib.h>
 
 enum { COMPARED_MAX = 10 /* the newest entries, with which a new one is compared */ };
-
-struct acl_entry {
-    struct acl_entry *older;
-    uint64_t id;
-    uint64_t count;
-    uint64_t created_ms;
-    uint64_t time_ms; /* of the newest event */
-    const char *reason;
-    const char *context;
-    struct buf object;
-    struct buf username;
-    struct buf client;
-};
 
 static void free_entry(struct acl_entry *entry)
 {
@@ -85,30 +71,6 @@ void acl_log_add(struct acl_log *log, const struct acl_event *event, uint64_t no
     log->count++;
     while (log->count > log->count_max) {
         drop_oldest(log);
-    }
-}
-
-void acl_log_put(const struct acl_log *log, size_t count, uint64_t now_ms,
-                 const struct resp_writer *writer)
-{
-    count = count < log->count ? count : log->count;
-    resp_array(writer, count);
-    const struct acl_entry *entry = log->newest;
-    for (size_t i = 0; i < count; i++, entry = entry->older) {
-        resp_map(writer, writer->is_redis_8 ? 10 : 7);
-        resp_field_integer(writer, "count", (int64_t)entry->count);
-        resp_field_string(writer, "reason", entry->reason);
-        resp_field_string(writer, "context", entry->context);
-        resp_field(writer, "object", buf_slice(&entry->object));
-        resp_field(writer, "username", buf_slice(&entry->username));
-        resp_bulk_string(writer, "age-seconds");
-        resp_double(writer, (double)(larger(now_ms, entry->time_ms) - entry->time_ms) / 1000);
-        resp_field(writer, "client-info", buf_slice(&entry->client));
-        if (writer->is_redis_8) {
-            resp_field_integer(writer, "entry-id", (int64_t)entry->id);
-            resp_field_integer(writer, "timestamp-created", (int64_t)entry->created_ms);
-            resp_field_integer(writer, "timestamp-last-updated", (int64_t)entry->time_ms);
-        }
     }
 }
 

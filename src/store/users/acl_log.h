@@ -2,7 +2,7 @@
 #ifndef STORE_USERS_ACL_LOG_H
 #define STORE_USERS_ACL_LOG_H
 
-#include "redis/state/resp/resp_write.h"
+#include "base/bytes.h"
 
 enum {
     ACL_LOG_TOGETHER_MS = 60 * 1000, /* Equal entries within this time are counted as one. */
@@ -17,7 +17,18 @@ struct acl_event {
     struct slice client; /* as CLIENT INFO describes it */
 };
 
-struct acl_entry;
+struct acl_entry {
+    struct acl_entry *older;
+    uint64_t id;
+    uint64_t count;
+    uint64_t created_ms;
+    uint64_t time_ms; /* of the newest event */
+    const char *reason;
+    const char *context;
+    struct buf object;
+    struct buf username;
+    struct buf client;
+};
 
 /* A zeroed log is empty, and records nothing until count_max is set. */
 struct acl_log {
@@ -27,12 +38,8 @@ struct acl_log {
     uint64_t next_id; /* ACL LOG RESET keeps it, so that an id is never reused. */
 };
 
-/* `now_ms` is Unix time, here and below. */
+/* `now_ms` is Unix time. */
 void acl_log_add(struct acl_log *log, const struct acl_event *event, uint64_t now_ms);
-
-/* Appends ACL LOG's reply: at most `count` entries, the newest first. */
-void acl_log_put(const struct acl_log *log, size_t count, uint64_t now_ms,
-                 const struct resp_writer *writer);
 
 void acl_log_clear(struct acl_log *log);
 

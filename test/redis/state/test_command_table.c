@@ -1,6 +1,6 @@
 /* The table of Redis's commands: the rows, finding them, the errors of redis-server 7.0.15, and
  * COMMAND. */
-#include "store/commands/command_table.h"
+#include "redis/state/handlers.h"
 
 #include "all_rows.h"
 #include "base/slots.h"

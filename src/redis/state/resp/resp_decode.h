@@ -16,6 +16,7 @@
 #include "base/bytes.h"
 #include "base/limits.h"
 #include "kvapp/err.h"
+#include "store/commands/command_table.h"
 
 enum {
     RESP_INLINE_MAX = 64 * 1024,             /* bytes of an inline request, or of a length's line */
@@ -29,13 +30,6 @@ enum {
 };
 
 enum { RESP_LARGE_ARGUMENT = 1 }; /* a result of resp_decode */
-
-/* The arguments of a request, the command's name first. They are borrowed from the received bytes
- * and from the decoder, and stay valid until one of these changes. */
-struct resp_request {
-    const struct slice *arguments;
-    size_t count;
-};
 
 /* The state between two calls. A zero-initialised decoder is at the start of a request. */
 struct resp_decoder {
@@ -70,7 +64,8 @@ size_t resp_decoder_memory(const struct resp_decoder *decoder);
 void resp_decoder_shrink(struct resp_decoder *decoder);
 
 /*
- * Decodes the request at the front of `bytes`. Returns
+ * Decodes the request at the front of `bytes`. Its arguments are borrowed from these bytes and from
+ * the decoder, and stay valid until one of these changes. Returns
  *
  * - 0 with the request and its size. An empty line or an empty array is a request with no
  *   arguments.
