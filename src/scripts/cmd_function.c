@@ -1,5 +1,5 @@
 /*
- * The FUNCTION subcommands that the store does not execute (store/commands/functions.c). FUNCTION
+ * The FUNCTION subcommands that the store does not execute (scripts/state/functions.c). FUNCTION
  * LOAD runs the text of a library here, to learn its functions before it is logged. FUNCTION STATS
  * knows the running function only on the leader.
  */

@@ -8,9 +8,9 @@
 #include "base/memory.h"
 #include "redis/request_job.h"
 #include "redis/state/message_limit.h"
+#include "scripts/state/functions.h"
 #include "scripts/state/script.h"
 #include "store/commands/call.h"
-#include "store/commands/functions.h"
 
 #include <stdlib.h>
 

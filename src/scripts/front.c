@@ -4,12 +4,12 @@
 #include "base/amounts.h"
 #include "base/memory.h"
 #include "redis/request_job.h"
+#include "scripts/state/functions.h"
 #include "scripts/state/library.h"
 #include "scripts/state/script.h"
 #include "scripts/state/script_header.h"
 #include "scripts/state/script_tracking.h"
 #include "server/metrics/statistics.h"
-#include "store/commands/functions.h"
 
 #include <stdlib.h>
 

@@ -4,11 +4,11 @@
 #include "base/escape.h"
 #include "redis/administration/parameters.h"
 #include "redis/execute.h"
+#include "search/state/merge/search_parts.h"
 #include "server/connections/front.h"
 #include "shards/redis_cluster/slot_report.h"
 #include "shards/shards.h"
 #include "shards/slot_check.h"
-#include "store/slots/search_parts.h"
 #include "store/users/key_rules.h"
 
 /* ---- errors ---- */

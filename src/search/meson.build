@@ -74,6 +74,7 @@ search_state_sources = search_state_row_sources + files(
     'state/merge/foreign_documents.c',
     'state/merge/merge.c',
     'state/merge/part.c',
+    'state/merge/search_parts.c',
     'state/merge/steps.c',
     'state/query/explain.c',
     'state/query/filters.c',

@@ -3,10 +3,10 @@
 #include "cluster/node.h"
 #include "search/indexer/indexer.h"
 #include "search/indexer/linker.h"
+#include "search/state/merge/search_parts.h"
 #include "server/connections/front.h"
 #include "server/server.h"
 #include "shards/shards.h"
-#include "store/slots/search_parts.h"
 
 void search_front_init(struct kvapp_node *node)
 {

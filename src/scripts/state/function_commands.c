@@ -2,7 +2,7 @@
  * FUNCTION: the commands that change and show libraries (functions.h). Commands that can fail
  * partway take a savepoint first, and roll back to it on error.
  */
-#include "store/commands/functions.h"
+#include "scripts/state/functions.h"
 #include "store/executor/executor.h"
 
 #include "base/glob.h"

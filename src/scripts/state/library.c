@@ -1,7 +1,7 @@
 #include "scripts/state/library.h"
 
 #include "base/pause.h"
-#include "store/commands/functions.h"
+#include "scripts/state/functions.h"
 #include "types/rdb/crc64.h"
 #include "types/rdb/file.h"
 

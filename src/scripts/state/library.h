@@ -1,6 +1,6 @@
 /*
  * Libraries of functions, from the text that a client loads to the record that the state has
- * (store/commands/functions.h). The first line of a text names the library: "#!lua name=mylib".
+ * (scripts/state/functions.h). The first line of a text names the library: "#!lua name=mylib".
  */
 #ifndef SCRIPTS_STATE_LIBRARY_H
 #define SCRIPTS_STATE_LIBRARY_H

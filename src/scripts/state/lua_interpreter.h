@@ -78,7 +78,7 @@ bool lua_interpreter_check(struct lua_interpreter *interpreter, struct slice tex
 
 /*
  * Runs the text of a library, and appends the functions that it registers, as records
- * (store/commands/functions.h). May pause (base/pause.h). Returns false and appends an error if the
+ * (scripts/state/functions.h). May pause (base/pause.h). Returns false and appends an error if the
  * text is invalid.
  */
 bool lua_interpreter_load(struct lua_interpreter *interpreter, struct slice text,

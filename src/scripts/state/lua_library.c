@@ -8,7 +8,7 @@
  */
 #include "scripts/state/lua_internal.h"
 
-#include "store/commands/functions.h"
+#include "scripts/state/functions.h"
 
 #include <lauxlib.h>
 

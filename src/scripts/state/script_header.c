@@ -1,6 +1,6 @@
 #include "scripts/state/script_header.h"
 
-#include "store/commands/functions.h"
+#include "scripts/state/functions.h"
 
 /* Returns the part up to the next separator, and removes both. */
 static struct slice cut(struct slice *text, uint8_t separator)

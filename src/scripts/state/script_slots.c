@@ -2,9 +2,9 @@
 
 #include "base/mutation.h"
 #include "redis/state/request_slots.h"
-#include "store/commands/functions.h"
+#include "scripts/state/functions.h"
 #include "store/slots/ownership.h"
-#include "store/slots/search_parts.h"
+#include "store/slots/scope.h"
 
 enum { DECLARED_NONE = SLOTS, DECLARED_SEVERAL };
 

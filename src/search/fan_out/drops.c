@@ -16,9 +16,9 @@
 
 #include "base/memory.h"
 #include "base/number.h"
+#include "search/state/merge/search_parts.h"
 #include "store/commands/call.h"
 #include "store/encoding/reply_value.h"
-#include "store/slots/search_parts.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /*
- * Coordinates the searches of this server's clients: store/slots/search_parts.h.
+ * Coordinates the searches of this server's clients: search/state/merge/search_parts.h.
  *
  *     COLLECTING ── all parts have hits ──► MERGING ──► ENDED
  *       │     ▲
@@ -22,9 +22,9 @@
 #include "base/memory.h"
 #include "base/mutation.h"
 #include "base/number.h"
+#include "search/state/merge/search_parts.h"
 #include "store/commands/check.h"
 #include "store/encoding/reply_value.h"
-#include "store/slots/search_parts.h"
 
 #include <stdio.h>
 #include <stdlib.h>

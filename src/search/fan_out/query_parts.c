@@ -14,8 +14,8 @@
 #include "base/amounts.h"
 #include "base/memory.h"
 #include "base/mutation.h"
+#include "search/state/merge/search_parts.h"
 #include "store/commands/check.h"
-#include "store/slots/search_parts.h"
 
 #include <stdlib.h>
 

@@ -5,7 +5,7 @@
 #include "sim/generated/requests.h"
 
 #include "base/limits.h"
-#include "store/commands/functions.h"
+#include "scripts/state/functions.h"
 #include "store/values/settings.h"
 #include "store/values/string_value.h"
 #include "types/rdb/write.h"
@@ -211,7 +211,7 @@ static void put_library_name(struct generator *generator, struct buf *out)
     buf_print(out, "library%0*zu", (int)(number * number), number);
 }
 
-/* A library as the log has it: store/commands/functions.h. */
+/* A library as the log has it: scripts/state/functions.h. */
 static void put_library(struct generator *generator, struct buf *out)
 {
     struct buf text = {0};

@@ -2,10 +2,10 @@
 
 #include "base/limits.h"
 #include "base/number.h"
+#include "scripts/state/functions.h"
 #include "sim/checks/reference_log.h"
 #include "sim/redis/pipeline.h"
 #include "store/commands/call.h"
-#include "store/commands/functions.h"
 #include "store/encoding/command_iterator.h"
 
 #include <inttypes.h>

@@ -4,7 +4,6 @@
  */
 #include "base/memory.h"
 #include "base/mutation.h"
-#include "store/commands/functions.h"
 #include "store/kv/state.h"
 #include "store/records/users.h"
 #include "store/tree/elements_node.h"
@@ -63,7 +62,7 @@ uint32_t snapshot_format(const struct kv *kv)
             return SNAPSHOT_FORMAT_NEWEST;
         }
     }
-    bool needs_fifth = functions_digest(&kv->store.map) != 0;
+    bool needs_fifth = map_items_digest(&kv->store.map, LIBRARIES_DATABASE) != 0;
     for (unsigned i = 0; i < kv->store.map.database_count; i++) {
         needs_fifth = needs_fifth || kv->store.map.databases[i].items.of_fields > 0;
     }

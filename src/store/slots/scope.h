@@ -37,4 +37,51 @@ enum {
  * directory. */
 int command_shard(const struct command *command, const uint8_t *owners);
 
+/* ---- the scope of FT.* commands: search/state/merge/search_parts.h has their steps ---- */
+
+/* Whether a call needs the documents of all shards: FT.SEARCH, FT.AGGREGATE, FT.HYBRID, FT.INFO and
+ * FT.TAGVALS. */
+static inline bool call_searches_all_shards(int64_t number)
+{
+    return number == 4700 || number == 4800 || number == 4802 || number == 4900 || number == 4901;
+}
+
+static inline bool command_searches_all_shards(const struct command *command)
+{
+    return command->operation == OPERATION_READ_CALL && call_searches_all_shards(command->number);
+}
+
+/* Whether the row is one of index_definition_rows, which use only the catalog of indexes. */
+static inline bool row_is_of_catalog(const struct command_row *row)
+{
+    return row->number / CALLS_PER_BLOCK == INDEX_DEFINITION_CALLS;
+}
+
+static inline bool row_changes_catalog(const struct command_row *row)
+{
+    return row_is_of_catalog(row) && (row->flags & ROW_WRITES) != 0;
+}
+
+/* A call has its step in `last`, above the version of the client's protocol. */
+enum search_step {
+    SEARCH_WHOLE, /* the command of a client */
+    SEARCH_FIRST,
+    SEARCH_SCORED, /* The statistics of all shards are an additional last argument. */
+    SEARCH_MERGE,  /* Its status is KV_ERR_CONDITION if the server has another definition. */
+};
+
+enum { SEARCH_STEP_SHIFT = 8, SEARCH_PROTOCOL_MASK = (1 << SEARCH_STEP_SHIFT) - 1 };
+
+static inline uint64_t search_step_of(uint64_t last)
+{
+    return last >> SEARCH_STEP_SHIFT;
+}
+
+/* Whether it is a client's FT.DROPINDEX with DD, or its FT.DROP without KEEPDOCS. */
+bool command_drops_documents(const struct command *command);
+
+/* Whether it is the SEARCH_FIRST of such a command, which deletes one shard's documents and keeps
+ * the index. Its reply is a part without a body. */
+bool command_is_deletion_step(const struct command *command);
+
 #endif

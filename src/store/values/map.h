@@ -23,7 +23,7 @@ struct usage;
 enum {
     /* Internal databases, which clients cannot select: */
     USERS_DATABASE = DATABASES, /* store/records/users.h */
-    LIBRARIES_DATABASE,         /* store/commands/functions.h */
+    LIBRARIES_DATABASE,         /* scripts/state/functions.h */
     FUNCTIONS_DATABASE,
     BACKUPS_DATABASE,   /* store/records/backups.h */
     SETTINGS_DATABASE,  /* store/values/settings.h */

@@ -2,7 +2,7 @@
 
 #include "base/amounts.h"
 #include "config/program/destination.h"
-#include "store/commands/functions.h"
+#include "scripts/state/functions.h"
 #include "types/dump/dump_file.h"
 
 #include <errno.h>

@@ -174,7 +174,7 @@ static void put_rules(struct slice rules, struct buf *out)
     }
 }
 
-/* The log has a library as its name and its record (store/commands/functions.h). */
+/* The log has a library as its name and its record (scripts/state/functions.h). */
 static bool write_user_or_library(struct redis_writer *writer, const struct planned_key *key)
 {
     static const char *const rows[2][2] = {{"function|load", "function|delete"},

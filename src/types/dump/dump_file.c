@@ -4,7 +4,6 @@
 #include "base/local_keys.h"
 #include "base/pause.h"
 #include "base/version.h"
-#include "store/commands/functions.h"
 #include "store/records/users.h"
 #include "store/values/field_expiry.h"
 #include "store/values/string_value.h"
@@ -56,10 +55,10 @@ static void put_header(struct dump_file *file)
 static void put_functions(struct dump_file *file)
 {
     struct buf after = {0};
-    struct slice name;
-    struct slice record;
-    while (library_next(file->map, buf_slice(&after), &name, &record)) {
-        struct reader reader = reader_of(record);
+    struct item library;
+    while (map_next_stored(file->map, LIBRARIES_DATABASE, buf_slice(&after), &library) != NULL) {
+        const struct slice name = library.key;
+        struct reader reader = reader_of(library.value);
         const struct slice code = reader_sized(&reader);
         if ((needs_of_library(code) & ~file->abilities) == 0 &&
             (file->takes_library == NULL || file->takes_library(file, name, code))) {

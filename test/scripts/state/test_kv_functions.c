@@ -1,10 +1,11 @@
 /* Libraries of functions in the state: what changes them, and what does not show or delete them. */
 #include "../../store/kv_snapshots.h"
 #include "base/limits.h"
+#include "scripts/state/functions.h"
 #include "store/commands/call.h"
-#include "store/commands/functions.h"
 #include "store/encoding/reply_value.h"
 #include "store/kv/state.h"
+#include "store/values/map.h"
 
 enum { DELETE_LIBRARY = 2301, FLUSH = 2303, LOAD = 2305 };
 
@@ -78,14 +79,14 @@ static void functions_are_found_in_any_case(void **state)
 {
     (void)state;
     struct driver driver = driver_new(10, 10);
-    assert_int_equal(functions_digest(kv_map(driver.kv)), 0);
+    assert_int_equal(map_items_digest(kv_map(driver.kv), LIBRARIES_DATABASE), 0);
     assert_string_equal(load(&driver, false, "one", "First second"), "");
     assert_in(&driver, "fIRST", "one");
     assert_in(&driver, "third", NULL);
     assert_string_equal(run_word(&driver, DELETE_LIBRARY, "one"), "");
     assert_in(&driver, "first", NULL);
     assert_string_equal(run_word(&driver, DELETE_LIBRARY, "one"), "ERR Library not found");
-    assert_int_equal(functions_digest(kv_map(driver.kv)), 0);
+    assert_int_equal(map_items_digest(kv_map(driver.kv), LIBRARIES_DATABASE), 0);
     driver_done(&driver);
 }
 
@@ -95,10 +96,10 @@ static void a_failed_load_changes_nothing(void **state)
     struct driver driver = driver_new(10, 10);
     (void)load(&driver, false, "one", "a b");
     (void)load(&driver, false, "two", "c");
-    const uint64_t digest = functions_digest(kv_map(driver.kv));
+    const uint64_t digest = map_items_digest(kv_map(driver.kv), LIBRARIES_DATABASE);
     assert_string_equal(load(&driver, false, "one", "d"), "ERR Library 'one' already exists");
     assert_string_equal(load(&driver, true, "one", "d C"), "ERR Function C already exists");
-    assert_true(functions_digest(kv_map(driver.kv)) == digest);
+    assert_true(map_items_digest(kv_map(driver.kv), LIBRARIES_DATABASE) == digest);
     assert_in(&driver, "a", "one");
     assert_in(&driver, "d", NULL);
     assert_string_equal(load(&driver, true, "one", "b d"), "");
@@ -123,7 +124,7 @@ static void libraries_have_limits(void **state)
     assert_string_equal(run_word(&driver, FLUSH, "x"),
                         "ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
     assert_string_equal(run_word(&driver, FLUSH, NULL), "");
-    assert_int_equal(functions_digest(kv_map(driver.kv)), 0);
+    assert_int_equal(map_items_digest(kv_map(driver.kv), LIBRARIES_DATABASE), 0);
     driver_done(&driver);
 }
 

@@ -1,9 +1,9 @@
 /* Libraries of functions: what their texts register, and how functions run. */
 #include "../../redis/state/all_rows.h"
 #include "../../store/kv_driver.h"
+#include "scripts/state/functions.h"
 #include "scripts/state/library.h"
 #include "scripts/state/script.h"
-#include "store/commands/functions.h"
 
 enum { LOAD = 2305 };
 

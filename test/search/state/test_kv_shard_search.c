@@ -3,10 +3,10 @@
 #include "../../store/kv_lines.h"
 #include "base/memory.h"
 #include "search/state/index/hold.h"
+#include "search/state/merge/search_parts.h"
 #include "store/commands/call.h"
 #include "store/encoding/shard_directory.h"
 #include "store/slots/records.h"
-#include "store/slots/search_parts.h"
 
 #include <inttypes.h>
 #include <stdio.h>

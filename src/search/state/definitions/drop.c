@@ -8,10 +8,10 @@
 #include "base/pause.h"
 #include "search/state/definitions/catalog.h"
 #include "search/state/extract.h"
+#include "search/state/merge/search_parts.h"
 #include "store/commands/arguments.h"
 #include "store/commands/operations.h"
 #include "store/slots/records.h"
-#include "store/slots/search_parts.h"
 #include "store/users/selector.h"
 
 enum {

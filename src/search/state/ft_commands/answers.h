@@ -3,8 +3,8 @@
 #ifndef SEARCH_STATE_FT_COMMANDS_ANSWERS_H
 #define SEARCH_STATE_FT_COMMANDS_ANSWERS_H
 
+#include "search/state/merge/search_parts.h"
 #include "search/state/merge/steps.h"
-#include "store/slots/search_parts.h"
 
 void answer_search(struct search *search, struct reader *arguments);
 void answer_aggregate(struct search *search, struct reader *arguments);

@@ -13,10 +13,10 @@
 #include "search/state/ft_commands/catalog_change.h"
 #include "search/state/ft_commands/newer_options.h"
 #include "search/state/ft_commands/synonym_commands.h"
+#include "search/state/merge/search_parts.h"
 #include "search/state/source.h"
 #include "store/commands/arguments.h"
 #include "store/commands/call.h"
-#include "store/slots/search_parts.h"
 #include "store/slots/shared_items.h"
 #include "store/users/selector.h"
 

@@ -2,10 +2,10 @@
 
 #include "base/amounts.h"
 #include "base/memory.h"
+#include "search/state/merge/search_parts.h"
 #include "search/state/words.h"
 #include "store/commands/call.h"
 #include "store/encoding/command_iterator.h"
-#include "store/slots/search_parts.h"
 
 #include <stdlib.h>
 

@@ -11,7 +11,7 @@
 #define SEARCH_STATE_MERGE_PART_H
 
 #include "search/state/execution/search.h"
-#include "store/slots/search_parts.h"
+#include "search/state/merge/search_parts.h"
 
 struct plan;
 struct term;

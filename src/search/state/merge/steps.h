@@ -1,4 +1,4 @@
-/* Executes one step of a search across shards: store/slots/search_parts.h. */
+/* Executes one step of a search across shards: search/state/merge/search_parts.h. */
 #ifndef SEARCH_STATE_MERGE_STEPS_H
 #define SEARCH_STATE_MERGE_STEPS_H
 

@@ -1,4 +1,4 @@
-#include "store/commands/functions.h"
+#include "scripts/state/functions.h"
 
 #include "store/values/map.h"
 
@@ -108,9 +108,4 @@ bool library_next(const struct map *map, struct slice after, struct slice *ret_n
         *ret_record = item->value;
     }
     return item != NULL;
-}
-
-uint64_t functions_digest(const struct map *map)
-{
-    return map_items_digest(map, LIBRARIES_DATABASE);
 }

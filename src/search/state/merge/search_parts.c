@@ -1,40 +1,10 @@
-#include "store/slots/search_parts.h"
+#include "search/state/merge/search_parts.h"
 
 #include "base/amounts.h"
 #include "base/number.h"
-#include "store/commands/call.h"
 #include "store/encoding/reply_value.h"
 
 /* ---- dropping an index with its documents ---- */
-
-enum { DROP_IF_EXISTS = 4605, DROPINDEX_IF_EXISTS = 4606, DROP = 4613, DROPINDEX = 4614 };
-
-/* Returns the first number of the call's row, or 0 if it is no drop. */
-static int64_t drop_number(const struct command *command)
-{
-    const struct command_row *row =
-        command->operation == OPERATION_CALL ? call_row(command->number) : NULL;
-    const int64_t number = row != NULL ? row->number : 0;
-    const bool is_drop = number == DROP || number == DROP_IF_EXISTS || number == DROPINDEX ||
-                         number == DROPINDEX_IF_EXISTS;
-    return is_drop ? number : 0;
-}
-
-bool command_drops_documents(const struct command *command)
-{
-    struct reader arguments = reader_of(command->arguments);
-    (void)reader_sized(&arguments);
-    const struct slice option = reader_sized(&arguments);
-    const int64_t number = drop_number(command);
-    const bool deletes_by_default = number == DROP || number == DROP_IF_EXISTS;
-    return number != 0 && command->database == 0 && arguments.left == 0 &&
-           (option.size == 0 ? deletes_by_default : slice_is_word(option, "dd"));
-}
-
-bool command_is_deletion_step(const struct command *command)
-{
-    return search_step_of((uint64_t)command->last) == SEARCH_FIRST && drop_number(command) != 0;
-}
 
 struct deletion deletion_of(struct slice arguments)
 {

@@ -13,8 +13,8 @@
  * The state machine runs no Lua. The client's server runs the library's code to discover its
  * functions (scripts/state/library.h), and the resulting record is logged.
  */
-#ifndef STORE_COMMANDS_FUNCTIONS_H
-#define STORE_COMMANDS_FUNCTIONS_H
+#ifndef SCRIPTS_STATE_FUNCTIONS_H
+#define SCRIPTS_STATE_FUNCTIONS_H
 
 #include "base/bytes.h"
 #include "base/limits.h"
@@ -87,8 +87,5 @@ bool library_exists(const struct map *map, struct slice name);
 /* Returns the first library whose name comes after `after`, or false. */
 bool library_next(const struct map *map, struct slice after, struct slice *ret_name,
                   struct slice *ret_record);
-
-/* Returns a number that changes with every change of a library; 0 without any. */
-uint64_t functions_digest(const struct map *map);
 
 #endif
