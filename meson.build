@@ -75,20 +75,23 @@ endforeach
 features_store_lib = static_library('features_store', 'src/features_store.c', c_args: ['-O2'] + sections, kwargs: part)
 features_server_lib = static_library('features_server', 'src/features_cluster.c', 'src/features_server.c', c_args: '-O2', kwargs: part)
 
-server_libs = [
-    features_store_lib, features_server_lib,
-    base_lib, io_lib, raft_lib, log_lib, store_lib, wire_lib, option_table_lib, cluster_lib, server_lib,
-    native_lib, types_lib, redis_state_lib, redis_lib, etcd_state_lib, etcd_lib, shards_lib,
-    search_state_lib, search_lib, scripts_state_lib, console_lib,
+# The state machine with the deterministic code of all features.
+state_libs = [
+    features_store_lib, store_lib,
+    types_lib, redis_state_lib, etcd_state_lib, search_state_lib, scripts_state_lib,
+]
+server_libs = state_libs + [
+    features_server_lib,
+    base_lib, io_lib, raft_lib, log_lib, wire_lib, option_table_lib, cluster_lib, server_lib,
+    native_lib, redis_lib, etcd_lib, shards_lib, search_lib, console_lib,
 ]
 base = declare_dependency(link_with: base_lib, include_directories: inc)
 io = declare_dependency(link_with: io_lib, dependencies: [base, libuv, liburing, openssl, threads])
 raft = declare_dependency(link_with: raft_lib, dependencies: base)
 log = declare_dependency(link_with: log_lib, dependencies: io)
 server = declare_dependency(link_with: [server_libs, scripts_lib], dependencies: [io, math, nghttp2, zlib])
-# The state machine with the deterministic code of all features.
-state = server
-wire = server
+state = declare_dependency(link_with: state_libs, dependencies: [base, math])
+wire = declare_dependency(link_with: wire_lib, dependencies: [raft, log, state])
 client = declare_dependency(link_with: client_lib, dependencies: [state, wire, io])
 
 # Objects, unlike link_whole, do not bring the dependencies of their libraries.
