@@ -22,8 +22,7 @@ from migrating import Migrate, Redis, info
 from tap import case, expect, expect_equal, run, wait_until
 from undoing import Shell, ask
 
-TYPES = pathlib.Path(HERE, "..", "..", "src", "state", "types")
-TABLE = TYPES.parent / "value_types.h"
+SOURCES = pathlib.Path(HERE, "..", "..", "src")
 # A small value is stored in its item, and a large one in trees.
 COUNTS = {"small": 3, "large": 1500}
 RDB_MODULE = 7
@@ -51,12 +50,14 @@ class Value:
 
 
 def values() -> list[Value]:
-    names = re.findall(r"TYPE\(\d+, TYPE_\w+, (\w+)_kind\)", TABLE.read_text())
-    expect(len(names) >= 6, "the rows of the table", names)
+    registry = (SOURCES / "store" / "values" / "value_types.h").read_text()
+    names = [name.lower() for name in re.findall(r"\bTYPE_(\w+) = \d", registry)]
+    expect(len(names) >= 6, "the types of the registry", names)
     found = []
     for name in names:
+        [row] = SOURCES.rglob(f"{name}_kind.c")
         example = re.search(r"## Example\n\n    (.+)\n    (.+)",
-                            (TYPES / name / "README.md").read_text())
+                            row.with_name("README.md").read_text())
         assert example, f"the README of {name} has no example"
         found += [Value(f"{name}:{size}", count, *example.groups())
                   for size, count in COUNTS.items()]
