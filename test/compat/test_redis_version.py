@@ -41,9 +41,8 @@ def no_cluster_is_founded_with_a_released_member(env: Environment, release: str)
 def old_data_and_backups_keep_their_version_at_the_newest_level(env: Environment,
                                                                 release: str) -> None:
     samples.unpack(release, env.folder, "alone")
-    cluster = samples.alone(env)
-    path = os.path.join(env.folder, "backup")
-    env.client(cluster.start(), "backup", path).check_returncode()
+    cluster = samples.alone(env).start()
+    path = os.path.join(env.folder, "alone", "backup")
     restored = env.cluster(size=1, start=False)
     env.run("restore", path, "--node-id", "1", "--cluster", restored.text, "--data-dir",
             restored.servers[0].data).check_returncode()
