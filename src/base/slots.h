@@ -10,8 +10,7 @@ enum {
     SLOT_OF_FIRST_SHARD = SLOTS,
 };
 
-/* How far a shard has got with handing some of its slots to a new one: src/shards/split/README.md.
- */
+/* A shard's progress in handing some of its slots to a new shard: src/shards/split/README.md. */
 enum split_phase { SPLIT_NONE, SPLIT_COPYING, SPLIT_FROZEN, SPLIT_RELEASED, SPLIT_PHASES };
 
 /* Returns the key's hash tag: the bytes in its first pair of braces. Empty if it has none. */

@@ -1,6 +1,4 @@
-/* Writes values that do not fit one log entry: in parts, as store/large_values/uploads.h
- * describes.
- */
+/* Writes values that do not fit one log entry, in parts: store/large_values/uploads.h. */
 #include "client/client.h"
 
 #include "store/commands/call.h"

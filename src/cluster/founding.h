@@ -5,8 +5,8 @@
  *     empty ──all are empty──► prepared ──all vote──► members logged ──all store them──► serving
  *
  * 1. Each server creates its data directory, with a random cluster id (cluster/peers/admission.c).
- * A server that has voted proves that a cluster may exist, so no other directory gets that id
- * afterwards.
+ *    A server that has voted proves that a cluster may exist, so no other directory gets that id
+ *    afterwards.
  * 2. The first leader needs every vote (raft_config.first_leader_needs_all).
  * 3. It logs a membership with the incarnations and the feature level.
  * 4. Once all voters have stored that, it logs the setting redis-compatibility, and accepts writes.

@@ -23,8 +23,7 @@ struct etcd_method {
     bool takes_stream;   /* The client may send any number of messages; else exactly one. */
     bool returns_stream; /* The same for the server. */
     /* The method checks permissions and reads the state only after a linearizable read, if at all.
-     * Other methods receive no message until the replay is done (cluster/state_machine/replay.h).
-     */
+     * Other methods receive no message during the replay (cluster/state_machine/replay.h). */
     bool works_before_replay;
     size_t state_size;  /* size of call->state, which is zero-initialized */
     unsigned operation; /* tells methods apart that share their functions */

@@ -1,7 +1,7 @@
 /*
  * Redis's "server" commands: ROLE, TIME, MODULE and KV.TICKET. The leader is the master, and its
  * followers are the replicas. INFO, SLOWLOG, LATENCY and MEMORY have their own files. CONFIG and
- * the other commands that change a server are in the `server` directory.
+ * the other commands that change a server are in src/redis/administration.
  */
 #include "redis/execute.h"
 #include "redis/info.h"

@@ -37,8 +37,7 @@ struct redis_wait {
                       const struct result *result);
     bool is_blocked;   /* CLIENT LIST and INFO report the client as blocked. */
     bool delays_stop;  /* A stopping server waits briefly for the connection. */
-    bool is_uploading; /* The connection is busy with a large request: redis/large_requests/large.h.
-                        */
+    bool is_uploading; /* It is busy with a large request: redis/large_requests/large.h. */
 };
 
 /* Determines which requests are executed immediately. */

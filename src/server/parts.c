@@ -160,8 +160,8 @@ static const struct part parts[] = {
     {.step = peers_update},
 };
 
-/* A witness has no state (cluster/witness/witness.h). Its own table keeps new parts off by default.
- */
+/* A witness has no state (cluster/witness/witness.h). It has a table of its own, so that a new part
+ * does not run there by default. */
 static const struct part witness_parts[] = {
     /* receive */
     {.step = inputs_stored},

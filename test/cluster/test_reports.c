@@ -1,6 +1,5 @@
-/* How servers learn for the web page how the others are: cluster/peers/reports.c,
- * console/dashboard/http_cluster.c.
- */
+/* How a server learns the status of the other members for the web page: cluster/peers/reports.c and
+ * console/dashboard/http_cluster.c. */
 #include "cluster/health/health.h"
 #include "cluster/peers/peers.h"
 #include "console/dashboard/history.h"

@@ -75,8 +75,7 @@ void login_init(struct front *front, const struct redis_index *index);
 void login_done(struct front *front);
 
 /* Whether the users are at least as new as those that this server had before it restarted. Until
- * then, they are only used to decide who may diagnose the server: cluster/state_machine/replay.h.
- */
+ * then, they only decide who may diagnose the server: cluster/state_machine/replay.h. */
 bool login_knows_users(const struct client_connection *connection);
 
 /* Whether the connection's permissions are known to be current. A server that has just started may

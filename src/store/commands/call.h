@@ -103,8 +103,7 @@ uint32_t commands_level(struct slice commands);
 uint8_t command_target_database(const struct command *command);
 
 /* Iterates over the keys that an operation or a call names. A call with an unknown number, or a
- * wrong number of arguments, has no keys. Nor has a batch: see store/encoding/command_iterator.h.
- */
+ * wrong number of arguments, has no keys. Nor has a batch: store/encoding/command_iterator.h. */
 struct command_keys {
     uint8_t database;        /* of the key that command_keys_next returned last */
     uint8_t target_database; /* that of the target */

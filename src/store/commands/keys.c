@@ -11,9 +11,8 @@
 enum {
     FORM_SAME_KEY = 1 << 0, /* flag in reply_form: RENAME or RENAMENX names the same key twice */
 
-    /* What MEMORY USAGE adds to the bytes of key and value. The map needs less
-     * (src/store/kv/README.md).
-     */
+    /* What MEMORY USAGE adds to the bytes of key and value. The map needs less: see
+     * src/store/kv/README.md. */
     KEY_MEMORY = 80,
 };
 

@@ -27,8 +27,7 @@
 #include "kvapp/err.h"
 
 /* The numbers are part of the protocol and of the log. New writes become calls instead:
- * store/commands/call.h.
- */
+ * store/commands/call.h. */
 enum operation {
     OPERATION_GET = 0,
     OPERATION_PUT = 1,
@@ -311,8 +310,9 @@ static inline bool operation_returns_stat(unsigned operation)
     return operation == OPERATION_STAT;
 }
 
-/* ---- constructors; command_row.h has the one for calls, store/large_values/uploads.h for parts
- * ---- */
+/* ---- constructors ---- */
+
+/* command_row.h has the constructor for calls, and store/large_values/uploads.h those for parts. */
 
 /* Returns the read of a key's value, or only of its revisions, expiry and size. */
 static inline struct command command_read_key(uint8_t database, struct slice key, bool with_value)

@@ -42,8 +42,7 @@ void note_call_work(struct store *store, const struct command_row *row, const st
                              values * WORK_REPLY_VALUE + bytes);
 }
 
-/* Only the first write of an entry copies and hashes the whole string: store/values/item_digest.h.
- */
+/* Only an entry's first write copies and hashes the whole string: store/values/item_digest.h. */
 uint64_t item_edit_work(const struct store *store, const struct item *item, size_t size)
 {
     const bool is_first =

@@ -125,8 +125,7 @@ uint64_t kv_applied_index(const struct kv *kv);
 
 /* The revision of that entry, which keys and replies carry. It equals the index, until the
  * promotion of a standby site makes it skip the first site's revisions
- * (store/records/follow.h).
- */
+ * (store/records/follow.h). */
 uint64_t kv_revision(const struct kv *kv);
 
 static inline uint64_t kv_skipped_revisions(const struct kv *kv)

@@ -31,7 +31,7 @@ struct backup_facts {
 };
 
 /* The operations on backup files that src/tools/shell needs. The shell must not depend on
- * src/log, so src/server/process passes in these functions. */
+ * src/log, so src/main.c passes in these functions. */
 struct backup_functions {
     /* Checks every byte, and finds out which shard the file holds. Returns 0, or KV_ERR_DAMAGED,
      * KV_ERR_VERSION or KV_ERR_IO with a message that names the file. */

@@ -1,5 +1,5 @@
-/* Converts a RESP3 reply, as it arrives, into a call's result (store/encoding/reply_value.h). Pure.
- */
+/* Converts a RESP3 reply, as it arrives, into a call's result (store/encoding/reply_value.h). It
+ * does no I/O. */
 #ifndef TOOLS_CONNECTION_REDIS_RESULT_H
 #define TOOLS_CONNECTION_REDIS_RESULT_H
 

@@ -23,7 +23,7 @@ struct cli_multi {
     bool has_failed_watch;
 };
 
-/* What the shell knows about the shards: shards/scope.h. */
+/* What the shell knows about the shards: shard_admin/scope.h. */
 struct cli_shards {
     struct shard_discovery found;
     struct redis_link *links[SHARDS_MAX]; /* NULL until first use */

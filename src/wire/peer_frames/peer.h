@@ -126,8 +126,8 @@ int snapshot_bytes_decode(struct slice payload, struct snapshot_bytes *ret_piece
 void snapshot_status_encode(const struct snapshot_status *status, struct buf *out);
 int snapshot_status_decode(struct slice payload, struct snapshot_status *ret_status);
 
-/* A member asks the leader for a snapshot: cluster/witness/copies.c, cluster/snapshots/catch_up.h.
- */
+/* A member asks the leader for a snapshot. See cluster/witness/copies.c and
+ * cluster/snapshots/catch_up.h. */
 struct copy_request {
     uint64_t index; /* an entry that the snapshot must cover; 0: it needs no snapshot */
     bool is_urgent; /* The leader takes a snapshot if it has none with that entry. */

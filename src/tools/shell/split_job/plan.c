@@ -1,5 +1,5 @@
-/* Turns the command line into a plan. store/encoding/shard_split.c has the rules for slots and ids.
- */
+/* Turns the command line into a plan. The rules for slots and ids are in
+ * store/encoding/shard_split.c. */
 #include "tools/shell/split_job/job.h"
 
 #include "base/fixed_text.h"
