@@ -1,7 +1,7 @@
 /*
  * Requests of operators. They are queued, sent and retried like other requests (send.c, replies.c).
- * A membership change or a leadership transfer is not retried after its reply was lost,
- * because it may have been executed.
+ * A membership change or a leadership transfer is not retried after its reply was lost, because it
+ * may have been executed.
  */
 #include "client/snapshot.h"
 

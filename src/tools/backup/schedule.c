@@ -1,7 +1,7 @@
 /*
  * The cluster decides which process takes the next backup, so several processes may run for the
- * same place. If the cluster cannot decide, for example because its disks are full,
- * backups must continue: the schedule then follows the newest file in the place.
+ * same place. If the cluster cannot decide, for example because its disks are full, backups must
+ * continue: the schedule then follows the newest file in the place.
  *
  * The process runs for months, so each round reads the password, the certificates and the settings
  * of the bucket again.
