@@ -20,7 +20,10 @@
 #include "base/assert.h"
 #include "base/mutation.h"
 #include "base/number.h"
+#include "cluster/founding.h"
+#include "cluster/interface/health.h"
 #include "cluster/node.h"
+#include "log/snapshot.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -222,7 +225,7 @@ static uint64_t fresh_us(const struct kvapp_node *node)
 static void sample_own_clock(struct kvapp_node *node)
 {
     const uint64_t wall_ms = io_wall_ms(node->io);
-    cluster_clock_add_sample(&node->clock, io_clock_us(node->io), node->config.id, wall_ms);
+    cluster_clock_add_sample(node->clock, io_clock_us(node->io), node->config.id, wall_ms);
 }
 
 static bool has_daily_entries(const struct kvapp_node *node)
@@ -232,7 +235,7 @@ static bool has_daily_entries(const struct kvapp_node *node)
 
 static void choose_jump_wait(struct kvapp_node *node)
 {
-    node->clock.jump_wait_us =
+    node->clock->jump_wait_us =
         has_daily_entries(node) ? 1000 * (uint64_t)node->options.clock_jump_wait_ms : 0;
 }
 
@@ -240,15 +243,15 @@ static void choose_jump_wait(struct kvapp_node *node)
 static void follow(struct kvapp_node *node)
 {
     const uint64_t now_us = io_now_us(node->io);
-    cluster_clock_follow(&node->clock, now_us);
-    (void)jump_waits(&node->clock, now_us, to_us(io_wall_ms(node->io)));
+    cluster_clock_follow(node->clock, now_us);
+    (void)jump_waits(node->clock, now_us, to_us(io_wall_ms(node->io)));
 }
 
 /* Reads the role from the Raft core, because a new leader creates its first entry before
  * core->role is set. */
 uint64_t cluster_clock_now_ms(struct kvapp_node *node)
 {
-    struct cluster_clock *clock = &node->clock;
+    struct cluster_clock *clock = node->clock;
     const uint64_t now_us = io_now_us(node->io);
     if (MUTATION(raw_clock)) {
         return io_wall_ms(node->io);
@@ -271,13 +274,13 @@ void cluster_clock_start(struct kvapp_node *node)
     const uint64_t now_us = io_now_us(node->io);
     struct slice newest;
     if (!node->config.is_witness || storage_snapshot_newest(node->core.storage) == 0) {
-        cluster_clock_set(&node->clock, now_us, kv_time_ms(node_kv(node)));
+        cluster_clock_set(node->clock, now_us, kv_time_ms(node_kv(node)));
     }
     if (storage_get(node->core.storage, storage_last_index(node->core.storage), &newest) == 0) {
-        cluster_clock_reach(&node->clock, now_us, get_u64(newest.data + ENTRY_TIME_OFFSET));
+        cluster_clock_reach(node->clock, now_us, get_u64(newest.data + ENTRY_TIME_OFFSET));
     }
     const struct raft *raft = node->core.raft;
-    node->clock.has_log_time = raft_last_index(raft) > raft_base_index(raft);
+    node->clock->has_log_time = raft_last_index(raft) > raft_base_index(raft);
     choose_jump_wait(node);
     follow(node);
     char text[HEALTH_SENTENCE_SIZE];
@@ -299,7 +302,7 @@ void cluster_clock_step(struct kvapp_node *node)
 /* Returns how much longer a jump waits; 0: none does. */
 static uint64_t jump_wait_left_us(const struct kvapp_node *node)
 {
-    return node->clock.jump_us == 0 ? 0 : minus(node->clock.jump_due_us, io_now_us(node->io));
+    return node->clock->jump_us == 0 ? 0 : minus(node->clock->jump_due_us, io_now_us(node->io));
 }
 
 bool cluster_clock_forbids_leading(const struct kvapp_node *node)
@@ -316,7 +319,7 @@ uint64_t cluster_clock_entry_due_ms(const struct kvapp_node *node)
 
 uint64_t cluster_clock_far_ahead_ms(const struct kvapp_node *node)
 {
-    return node->clock.is_far_ahead ? node->clock.ahead_us / 1000 : 0;
+    return node->clock->is_far_ahead ? node->clock->ahead_us / 1000 : 0;
 }
 
 bool cluster_clock_explain(const struct kvapp_node *node, char *text, size_t size)
@@ -330,7 +333,7 @@ bool cluster_clock_explain(const struct kvapp_node *node, char *text, size_t siz
                        "the date now, because cluster time never goes back. If the date is right, "
                        "wait, or restart with --clock-jump-wait 0",
                        leads ? "most servers' clocks are" : "this machine's clock is",
-                       number_describe_duration(node->clock.jump_us / 1000, gap), node->config.id,
+                       number_describe_duration(node->clock->jump_us / 1000, gap), node->config.id,
                        leads ? "ignores them" : "does not become the leader",
                        number_describe_duration(jump_wait_left_us(node) / 1000, left));
         return true;
@@ -342,7 +345,7 @@ bool cluster_clock_explain(const struct kvapp_node *node, char *text, size_t siz
             "and writes with an absolute expiry time may be refused. Check NTP. If the "
             "clocks are right, cluster time needs %s to match them",
             number_describe_duration(cluster_clock_far_ahead_ms(node), gap),
-            number_describe_duration(cluster_clock_recovery_ms(&node->clock), left));
+            number_describe_duration(cluster_clock_recovery_ms(node->clock), left));
         return true;
     }
     return false;
@@ -368,7 +371,7 @@ int cluster_clock_received(struct kvapp_node *node, uint64_t from, struct slice 
     uint64_t wall_ms = 0;
     int err = peer_clock_decode(payload, &wall_ms);
     if (err == 0) {
-        cluster_clock_add_sample(&node->clock, io_now_us(node->io), from, wall_ms);
+        cluster_clock_add_sample(node->clock, io_now_us(node->io), from, wall_ms);
     }
     return err;
 }

@@ -14,7 +14,7 @@
 
 bool founding_may_prepare(const struct kvapp_node *node)
 {
-    return !node->config.founds_manually || node->founding.is_asked || MUTATION(found_unasked);
+    return !node->config.founds_manually || node->founding->is_asked || MUTATION(found_unasked);
 }
 
 bool founding_is_prepared(const struct kvapp_node *node)
@@ -25,7 +25,7 @@ bool founding_is_prepared(const struct kvapp_node *node)
 bool founding_abstains(const struct kvapp_node *node)
 {
     return node->config.founds_manually && founding_is_prepared(node) &&
-           node->founding.permitted_id != node->cluster_id && !MUTATION(found_unasked) &&
+           node->founding->permitted_id != node->cluster_id && !MUTATION(found_unasked) &&
            !MUTATION(reuse_ticket);
 }
 
@@ -49,7 +49,7 @@ bool founding_lacks_members(const struct kvapp_node *node)
 
 static bool lacks_setting(const struct kvapp_node *node)
 {
-    return node->founding.is_logged && !node->founding.is_skipped && !node->config.is_witness &&
+    return node->founding->is_logged && !node->founding->is_skipped && !node->config.is_witness &&
            !kv_setting(node_kv(node), SETTING_REDIS_COMPATIBILITY)->is_stored;
 }
 
@@ -92,7 +92,7 @@ void founding_note_members(struct kvapp_node *node)
     const struct raft *raft = node->core.raft;
     uint64_t before = raft_base_index(raft);
     uint64_t raised = raft_membership(raft)->index;
-    node->founding.is_logged = false;
+    node->founding->is_logged = false;
     if (before > 0 || level_of(newest_members(node)) < LEVEL_REDIS_8 ||
         level_of(raft_membership_at(raft, before)) != LEVEL_FIRST) {
         return;
@@ -105,14 +105,15 @@ void founding_note_members(struct kvapp_node *node)
             raised = middle;
         }
     }
-    node->founding.is_logged = awaits_member(raft_membership_at(raft, before)) &&
-                               level_of(raft_membership_at(raft, raised)) >= LEVEL_REDIS_8;
-    node->founding.level_term = raft_term_at(raft, raised);
+    node->founding->is_logged = awaits_member(raft_membership_at(raft, before)) &&
+                                level_of(raft_membership_at(raft, raised)) >= LEVEL_REDIS_8;
+    node->founding->level_term = raft_term_at(raft, raised);
 }
 
 bool founding_is_due(const struct kvapp_node *node)
 {
-    return founding_is_unfinished(node) && node->founding.staged_term != raft_term(node->core.raft);
+    return founding_is_unfinished(node) &&
+           node->founding->staged_term != raft_term(node->core.raft);
 }
 
 bool founding_take_command(struct kvapp_node *node, struct buf *ret_command)
@@ -121,7 +122,7 @@ bool founding_take_command(struct kvapp_node *node, struct buf *ret_command)
     const uint64_t term = raft_term(raft);
     const uint64_t applied = kv_applied_index(node_kv(node));
     if (founding_lacks_members(node) || founding_awaited_voter(node) != 0 ||
-        (node->founding.level_term != term &&
+        (node->founding->level_term != term &&
          (applied < raft_base_index(raft) || raft_term_at(raft, applied) != term))) {
         return false;
     }
@@ -134,7 +135,7 @@ bool founding_take_command(struct kvapp_node *node, struct buf *ret_command)
     command.number = call_number(row, reader_of(command.arguments), 0);
     command_encode(&command, ret_command);
     buf_done(&arguments);
-    node->founding.staged_term = term;
+    node->founding->staged_term = term;
     return true;
 }
 
@@ -142,18 +143,18 @@ bool founding_take_command(struct kvapp_node *node, struct buf *ret_command)
 
 void founding_keep_version(struct kvapp_node *node)
 {
-    node->founding.was_redis_8 = founding_is_redis_8(node);
+    node->founding->was_redis_8 = founding_is_redis_8(node);
 }
 
 bool founding_is_redis_8(const struct kvapp_node *node)
 {
     if (node_kv(node) == NULL || node->shared.has_dropped_state) {
-        return node->founding.was_redis_8;
+        return node->founding->was_redis_8;
     }
     const struct setting *setting = kv_setting(node_kv(node), SETTING_REDIS_COMPATIBILITY);
     if (setting->is_stored) {
         return setting->number == COMPATIBLE_WITH_8_4;
     }
-    return !node->founding.prefers_redis_7 &&
-           (node->founding.is_logged || founding_lacks_members(node));
+    return !node->founding->prefers_redis_7 &&
+           (node->founding->is_logged || founding_lacks_members(node));
 }

@@ -10,7 +10,7 @@ enum {
 
 void commit_marks_step(struct kvapp_node *node)
 {
-    struct commit_marks *marks = &node->commit_marks;
+    struct commit_marks *marks = node->commit_marks;
     const uint64_t now_ms = shared_now_ms(&node->shared);
     if (now_ms >= marks->next_ms) {
         marks->next_ms = now_ms + MARK_MS + MARK_ELECTIONS * node->config.timing.election_max_ms;
@@ -39,7 +39,7 @@ bool member_takes_part(const struct shared *shared, uint64_t id)
 /* A new leader first has to hear from its followers how much they have stored. */
 bool member_is_behind(const struct kvapp_node *node, uint64_t match)
 {
-    return match < node->commit_marks.overdue_index &&
+    return match < node->commit_marks->overdue_index &&
            shared_now_ms(&node->shared) >= node->core.led_since_ms + SETTLE_MS;
 }
 

@@ -1,7 +1,79 @@
 #include "cluster/node.h"
 
+#include "base/memory.h"
+#include "cluster/admin/admin.h"
+#include "cluster/apply/apply.h"
+#include "cluster/apply/script_results.h"
+#include "cluster/cluster_clock.h"
+#include "cluster/disk/disk_full.h"
+#include "cluster/disk/small_disk.h"
+#include "cluster/founding.h"
+#include "cluster/health/alarm.h"
+#include "cluster/health/problems.h"
+#include "cluster/health/write_obstacle.h"
+#include "cluster/known_members.h"
+#include "cluster/latency_monitor.h"
+#include "cluster/log.h"
+#include "cluster/members/leadership_transfer.h"
+#include "cluster/members/membership.h"
+#include "cluster/members/other_cluster.h"
+#include "cluster/memory/eviction.h"
+#include "cluster/memory/key_uses.h"
+#include "cluster/own_facts.h"
+#include "cluster/propose/propose.h"
+#include "cluster/propose/user_changes.h"
+#include "cluster/quarantine/quarantine.h"
+#include "cluster/reads/reads.h"
+#include "cluster/requests/user_names.h"
+#include "cluster/snapshots/catch_up.h"
+#include "cluster/snapshots/compaction.h"
+#include "cluster/snapshots/snapshots.h"
+#include "cluster/snapshots/undo_log.h"
+#include "cluster/staging/stage.h"
+#include "cluster/state_machine/dispute.h"
+#include "cluster/state_machine/replay.h"
+#include "cluster/tls.h"
+#include "cluster/waits/waits.h"
+#include "cluster/witness/witness.h"
+#include "cluster/writes/commit_stall.h"
+#include "cluster/writes/pending_writes.h"
+#include "cluster/writes/write_phases.h"
+#include "cluster/writes/write_queue.h"
+
 #include <stdarg.h>
 #include <stdio.h>
+
+/* clang-format off */
+#define PARTS(PART) \
+    PART(tls) PART(log) PART(alarms) PART(write_obstacle) PART(trust_problems) PART(facts) \
+    PART(commit_marks) PART(membership) PART(other_cluster) PART(transfer) PART(founding) \
+    PART(new_servers) PART(disk_full) PART(compaction) PART(retention) PART(undo_log) \
+    PART(snapshot) PART(load) PART(catch_up) PART(witness) PART(apply) PART(script_results) \
+    PART(replay) PART(quarantine) PART(digest) PART(dispute) PART(clock) PART(small_disk) \
+    PART(eviction) PART(uses) PART(latency) PART(queue) PART(proposer) PART(staging) \
+    PART(user_names) PART(pending_writes) PART(commit_stall) PART(orphaned_writes) \
+    PART(write_phases) PART(reads) PART(waits) PART(user_changes) PART(admin)
+/* clang-format on */
+
+#define DECLARE(name) typeof(*(struct kvapp_node){}.name) name;
+#define POINT(name) node->name = &all->name;
+
+struct kvapp_node *node_allocate(void)
+{
+    struct {
+        struct kvapp_node node;
+        PARTS(DECLARE)
+    } *all = memory_new(1, sizeof *all);
+    struct kvapp_node *node = &all->node;
+    PARTS(POINT)
+    /* These parts need the node in their I/O completions. */
+    node->apply->node = node;
+    node->facts->node = node;
+    node->quarantine->node = node;
+    node->load->node = node;
+    node->witness->node = node;
+    return node;
+}
 
 void node_fail(struct kvapp_node *node, int err, const char *sentence)
 {

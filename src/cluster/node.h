@@ -1,10 +1,13 @@
 /*
- * The core of a server: requests in, results out. Each part of the struct is owned by the file of
- * the same name. Other directories use it only through the functions in that file's header.
+ * One server of a Raft group: requests in, results out. Each part of the struct is owned by the
+ * file of the same name. Other directories use it only through the functions in that file's header.
  *
- * A part has only its own state. A function that needs other parts takes the whole node, and one
- * that does not takes only its part. The state machine, TLS and the latency monitor point to
- * `shared`, and the memory account to the node, because fronts and tests use them without a node.
+ * The struct embeds the few parts that all layers use, and points to the others. So a file sees
+ * only the parts whose headers it includes.
+ *
+ * A function that needs other parts takes the whole node, and one that does not takes only its
+ * part. The state machine, TLS and the latency monitor point to `shared`, and the memory account to
+ * the node, because fronts and tests use them without a node.
  *
  * Fronts do not see this struct: they use the headers in interface/.
  */
@@ -13,64 +16,15 @@
 
 #include "base/list.h"
 #include "base/trace.h"
-#include "cluster/admin/admin.h"
-#include "cluster/apply/apply.h"
-#include "cluster/apply/script_results.h"
-#include "cluster/callbacks.h"
-#include "cluster/cluster_clock.h"
 #include "cluster/config.h"
-#include "cluster/disk/disk_full.h"
-#include "cluster/disk/small_disk.h"
-#include "cluster/founding.h"
-#include "cluster/health/alarm.h"
-#include "cluster/health/problems.h"
-#include "cluster/health/write_obstacle.h"
-#include "cluster/inputs/inputs.h"
-#include "cluster/interface/submit.h"
-#include "cluster/known_members.h"
-#include "cluster/latency_monitor.h"
 #include "cluster/level.h"
-#include "cluster/log.h"
-#include "cluster/members/leadership_transfer.h"
-#include "cluster/members/membership.h"
-#include "cluster/members/other_cluster.h"
 #include "cluster/memory/account.h"
-#include "cluster/memory/eviction.h"
-#include "cluster/memory/key_uses.h"
-#include "cluster/memory/refusal.h"
-#include "cluster/own_facts.h"
-#include "cluster/propose/propose.h"
-#include "cluster/propose/user_changes.h"
-#include "cluster/quarantine/quarantine.h"
-#include "cluster/reads/reads.h"
-#include "cluster/requests/user_names.h"
 #include "cluster/shared.h"
-#include "cluster/snapshots/catch_up.h"
-#include "cluster/snapshots/compaction.h"
-#include "cluster/snapshots/snapshots.h"
-#include "cluster/snapshots/undo_log.h"
-#include "cluster/staging/stage.h"
-#include "cluster/state_machine/dispute.h"
-#include "cluster/state_machine/replay.h"
 #include "cluster/state_machine/state_machine.h"
 #include "cluster/step.h"
-#include "cluster/tls.h"
-#include "cluster/waits/waits.h"
-#include "cluster/witness/witness.h"
-#include "cluster/writes/commit_stall.h"
-#include "cluster/writes/pending_writes.h"
-#include "cluster/writes/write_phases.h"
-#include "cluster/writes/write_queue.h"
 #include "io/io.h"
 #include "kvapp/node.h"
 #include "store/kv/kv.h"
-
-struct front;
-struct indexer;
-struct linker;
-struct peers;
-struct script_runner;
-struct server_state;
 
 enum {
     LAZY_FREE_NODES = 64, /* tree nodes of deleted data that one turn frees */
@@ -101,60 +55,63 @@ struct kvapp_node {
     struct linker *linker;
     struct script_runner *scripts;
 
+    /* ---- the parts that all layers use ---- */
     struct io *io;
-    struct node_tls tls;
     struct trace trace;
-    struct log log;
-    struct alarms alarms;
-    struct write_obstacle write_obstacle;
-    struct trust_problems trust_problems;
-    struct own_facts facts;
-
     struct core core;
-    struct commit_marks commit_marks;
-    struct membership_state membership;
-    struct other_cluster other_cluster;
-    struct leadership_transfer transfer;
     struct level level;
-    struct founding founding;
-    struct new_servers new_servers;
-
-    struct disk_full disk_full;
-    struct compaction compaction;
-    struct retention retention;
-    struct undo_log undo_log;
-    struct snapshot snapshot;
-    struct snapshot_load load;
-    struct catch_up catch_up;
-    struct witness witness;
-
     struct state_machine machine;
-    struct apply apply;
-    struct script_results script_results;
-    struct replay replay;
-    struct quarantine quarantine;
-    struct digests digest;
-    struct dispute dispute;
-    struct cluster_clock clock;
     struct memory_account memory;
-    struct small_disk small_disk;
-    struct eviction eviction;
-    struct key_uses uses;
-    struct latency_monitor latency;
-
     struct list callers; /* struct caller */
-    struct write_queue queue;
-    struct proposer proposer;
-    struct staging staging;
-    struct user_names user_names;
-    struct pending_writes pending_writes;
-    struct commit_stall commit_stall;
-    struct orphaned_writes orphaned_writes;
-    struct write_phases write_phases;
-    struct reads reads;
-    struct waits waits;
-    struct user_changes user_changes;
-    struct admin admin;
+
+    /* ---- the other parts: never NULL. Add a new one to PARTS in node.c too. ---- */
+    struct node_tls *tls;
+    struct log *log;
+    struct alarms *alarms;
+    struct write_obstacle *write_obstacle;
+    struct trust_problems *trust_problems;
+    struct own_facts *facts;
+
+    struct commit_marks *commit_marks;
+    struct membership_state *membership;
+    struct other_cluster *other_cluster;
+    struct leadership_transfer *transfer;
+    struct founding *founding;
+    struct new_servers *new_servers;
+
+    struct disk_full *disk_full;
+    struct compaction *compaction;
+    struct retention *retention;
+    struct undo_log *undo_log;
+    struct snapshot *snapshot;
+    struct snapshot_load *load;
+    struct catch_up *catch_up;
+    struct witness *witness;
+
+    struct apply *apply;
+    struct script_results *script_results;
+    struct replay *replay;
+    struct quarantine *quarantine;
+    struct digests *digest;
+    struct dispute *dispute;
+    struct cluster_clock *clock;
+    struct small_disk *small_disk;
+    struct eviction *eviction;
+    struct key_uses *uses;
+    struct latency_monitor *latency;
+
+    struct write_queue *queue;
+    struct proposer *proposer;
+    struct staging *staging;
+    struct user_names *user_names;
+    struct pending_writes *pending_writes;
+    struct commit_stall *commit_stall;
+    struct orphaned_writes *orphaned_writes;
+    struct write_phases *write_phases;
+    struct reads *reads;
+    struct waits *waits;
+    struct user_changes *user_changes;
+    struct admin *admin;
 };
 
 /* Returns the newest membership in the log, which may not be committed. */
@@ -202,14 +159,10 @@ static inline uint64_t node_progress(const struct kvapp_node *node)
     return node->config.is_witness ? node_stored_index(node) : kv_applied_index(node->machine.kv);
 }
 
-/* Returns the bytes that the state takes in memory. A witness learns that from the leader. */
-static inline uint64_t node_state_size(const struct kvapp_node *node)
-{
-    return node->config.is_witness ? node->witness.copies.leader.state_size
-                                   : kv_memory(node->machine.kv);
-}
-
 /* ---- node.c ---- */
+
+/* Allocates a node with all of its parts, which are zeroed. One call of free() releases them. */
+struct kvapp_node *node_allocate(void);
 
 /* Stops the node with an error. `sentence` is the human-readable explanation. */
 void node_fail(struct kvapp_node *node, int err, const char *sentence);
@@ -221,11 +174,5 @@ bool node_is_caught_up(const struct kvapp_node *node);
 /* Returns how long a request that arrived at `asked_ms` waits for a leader, as a deadline. It
  * applies to requests with fails_without_leader. */
 uint64_t leader_deadline_ms(const struct kvapp_node *node, uint64_t asked_ms);
-
-/* A data member that restarts as a witness keeps its mark, but has no state to dispute. */
-static inline bool dispute_is_open(const struct kvapp_node *node)
-{
-    return node->dispute.mark.opponent != 0 && !node->config.is_witness;
-}
 
 #endif

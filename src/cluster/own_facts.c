@@ -24,9 +24,9 @@ static struct path path_of(const struct kvapp_node *node, const char *name)
 
 static void on_done(struct io_file_op *op, int64_t result)
 {
-    struct kvapp_node *node = CONTAINER_OF(op, struct kvapp_node, facts.op);
-    file_step *next = node->facts.next;
-    node->facts.next = NULL;
+    struct kvapp_node *node = CONTAINER_OF(op, struct own_facts, op)->node;
+    file_step *next = node->facts->next;
+    node->facts->next = NULL;
     node->shared.more_work = true;
     next(node, result);
 }
@@ -40,15 +40,15 @@ static struct io_file_op *then(struct own_facts *facts, file_step *next)
 
 static void close_file(struct kvapp_node *node)
 {
-    io_file_close(node->io, node->facts.file);
-    node->facts.file = NULL;
+    io_file_close(node->io, node->facts->file);
+    node->facts->file = NULL;
 }
 
 /* ---- loading ---- */
 
 static void on_read(struct kvapp_node *node, int64_t result)
 {
-    struct own_facts *own = &node->facts;
+    struct own_facts *own = node->facts;
     struct facts facts;
     const int err =
         result < 0 ? KV_ERR_IO : facts_decode(slice_of(own->bytes.data, (size_t)result), &facts);
@@ -72,7 +72,7 @@ static void on_read(struct kvapp_node *node, int64_t result)
 
 static void on_opened_to_read(struct kvapp_node *node, int64_t result)
 {
-    struct own_facts *facts = &node->facts;
+    struct own_facts *facts = node->facts;
     if (result < 0) {
         on_read(node, result);
         return;
@@ -84,8 +84,8 @@ static void on_opened_to_read(struct kvapp_node *node, int64_t result)
 
 void own_facts_load(struct kvapp_node *node, void (*on_loaded)(struct kvapp_node *node))
 {
-    node->facts.on_loaded = on_loaded;
-    io_open(node->io, then(&node->facts, on_opened_to_read), path_of(node, FACTS_NAME).text,
+    node->facts->on_loaded = on_loaded;
+    io_open(node->io, then(node->facts, on_opened_to_read), path_of(node, FACTS_NAME).text,
             IO_OPEN_READ_ONLY);
 }
 
@@ -93,7 +93,7 @@ void own_facts_load(struct kvapp_node *node, void (*on_loaded)(struct kvapp_node
 
 static void end_save(struct kvapp_node *node, int64_t result)
 {
-    struct own_facts *facts = &node->facts;
+    struct own_facts *facts = node->facts;
     if (result < 0 && facts->retry_us == 0) {
         TRACE(&node->trace, TRACE_WARN, "%s cannot be written: %s; retrying",
               path_of(node, FACTS_NAME).text, io_error_sentence(result));
@@ -116,16 +116,16 @@ static bool goes_on(struct kvapp_node *node, int64_t result)
 
 static void on_directory_opened(struct kvapp_node *node, int64_t result)
 {
-    node->facts.file = result < 0 ? NULL : node->facts.op.file;
+    node->facts->file = result < 0 ? NULL : node->facts->op.file;
     if (goes_on(node, result)) {
-        io_sync(node->io, then(&node->facts, end_save), node->facts.file);
+        io_sync(node->io, then(node->facts, end_save), node->facts->file);
     }
 }
 
 static void on_renamed(struct kvapp_node *node, int64_t result)
 {
     if (goes_on(node, result)) {
-        io_open(node->io, then(&node->facts, on_directory_opened), node->config.data_dir,
+        io_open(node->io, then(node->facts, on_directory_opened), node->config.data_dir,
                 IO_OPEN_DIRECTORY);
     }
 }
@@ -134,14 +134,14 @@ static void on_written(struct kvapp_node *node, int64_t result)
 {
     close_file(node);
     if (goes_on(node, result)) {
-        io_rename(node->io, then(&node->facts, on_renamed), path_of(node, FACTS_WRITE_NAME).text,
+        io_rename(node->io, then(node->facts, on_renamed), path_of(node, FACTS_WRITE_NAME).text,
                   path_of(node, FACTS_NAME).text);
     }
 }
 
 static void on_opened_to_write(struct kvapp_node *node, int64_t result)
 {
-    struct own_facts *facts = &node->facts;
+    struct own_facts *facts = node->facts;
     facts->file = result < 0 ? NULL : facts->op.file;
     facts->part = (struct iovec){.iov_base = facts->bytes.data, .iov_len = facts->bytes.size};
     if (goes_on(node, result)) {
@@ -152,7 +152,7 @@ static void on_opened_to_write(struct kvapp_node *node, int64_t result)
 
 void own_facts_step(struct kvapp_node *node)
 {
-    struct own_facts *own = &node->facts;
+    struct own_facts *own = node->facts;
     if (!own->is_unsaved || own->next != NULL || io_now_us(node->io) < own->retry_us) {
         return;
     }
@@ -166,7 +166,7 @@ void own_facts_step(struct kvapp_node *node)
 
 bool own_facts_are_saved(const struct kvapp_node *node)
 {
-    return node->facts.next == NULL && (!node->facts.is_unsaved || node->facts.retry_us != 0);
+    return node->facts->next == NULL && (!node->facts->is_unsaved || node->facts->retry_us != 0);
 }
 
 void own_facts_done(struct own_facts *facts)

@@ -14,6 +14,7 @@
 struct kvapp_node;
 
 struct own_facts {
+    struct kvapp_node *node;
     uint64_t state_size; /* see struct facts */
     uint64_t state_max;
     uint64_t index_memory;

@@ -2,8 +2,14 @@
  * Gives events to the Raft core and carries out its effects: entries and votes are staged, messages
  * are sent, reads are confirmed. One flush at the end of a turn writes everything that was staged.
  */
-#include "cluster/node.h"
+#include "cluster/step.h"
 
+#include "cluster/cluster_clock.h"
+#include "cluster/decisions.h"
+#include "cluster/known_members.h"
+#include "cluster/latency_monitor.h"
+#include "cluster/node.h"
+#include "log/snapshot.h"
 #include "raft/membership.h"
 #include "wire/peer_frames/membership.h"
 
@@ -36,7 +42,7 @@ static void stage_received(struct kvapp_node *node, struct decisions *decisions,
         }
         at += size;
     }
-    cluster_clock_set(&node->clock, io_now_us(node->io), time_ms);
+    cluster_clock_set(node->clock, io_now_us(node->io), time_ms);
 }
 
 /* Creates and stages the entry that the core asks for: a no-op or a membership. */
@@ -94,7 +100,7 @@ static void take_leader(struct kvapp_node *node, uint64_t id)
 {
     const uint64_t term = node->core.effects.term;
     if (node->core.leader == 0) {
-        latency_note(&node->latency, LATENCY_ELECTION,
+        latency_note(node->latency, LATENCY_ELECTION,
                      1000 * (shared_now_ms(&node->shared) - node->core.leaderless_ms));
     }
     node->core.leader = id;
@@ -239,7 +245,7 @@ void step_snapshot_received(struct kvapp_node *node, const struct storage_snapsh
         .type = RAFT_INSTALLED,
         .installed = {.index = meta->index, .term = meta->term, .membership = membership}};
     /* This server may lead before it has loaded the state, which has the exact time. */
-    cluster_clock_reach(&node->clock, io_now_us(node->io), time_ms);
+    cluster_clock_reach(node->clock, io_now_us(node->io), time_ms);
     if (step_event(node, event) != 0) {
         node_fail(node, KV_ERR_DAMAGED,
                   "the received snapshot contradicts the committed log: the data of this server or "
@@ -299,7 +305,7 @@ void step_flush(struct kvapp_node *node)
 {
     if (node->core.tickets.staged != 0) {
         storage_flush(node->core.storage, node->core.tickets.staged);
-        latency_flushed(&node->latency, node->core.tickets.staged);
+        latency_flushed(node->latency, node->core.tickets.staged);
         node->core.tickets.staged = 0;
     }
 }

@@ -3,6 +3,7 @@
 #include "base/fixed_text.h"
 #include "base/memory.h"
 #include "cluster/node.h"
+#include "cluster/own_facts.h"
 #include "io/address.h"
 
 #include <inttypes.h>
@@ -187,13 +188,13 @@ static void read_again(struct node_tls *own, bool is_retry)
 static void on_check_due(struct io_timer *timer)
 {
     struct node_tls *own = CONTAINER_OF(timer, struct node_tls, check);
-    struct kvapp_node *node = CONTAINER_OF(own, struct kvapp_node, tls);
+    struct kvapp_node *node = own->node;
     if (io_tls_has_changed(own->tls)) {
-        read_again(&node->tls, false);
+        read_again(node->tls, false);
     } else if (own->refused[0] != '\0' && io_now_us(node->io) >= own->retry_us) {
-        read_again(&node->tls, true);
+        read_again(node->tls, true);
     }
-    warn(&node->tls);
+    warn(node->tls);
     io_timer_set(node->io, timer, io_now_us(node->io) + CHECK_US);
 }
 

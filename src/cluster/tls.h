@@ -11,6 +11,7 @@
 enum { NODE_TLS_TEXT_SIZE = 1024 };
 
 struct node_tls {
+    struct kvapp_node *node;
     const struct shared *shared;
     const struct core *core;
     const struct own_facts *facts;

@@ -70,12 +70,12 @@ int kvapp_node_change_options(struct kvapp_node *node, const struct kvapp_node_o
         err = check_clients_max(node, options->clients_max, error, error_size);
     }
     if (err == 0) {
-        err = node_tls_change(&node->tls, options, error, error_size);
+        err = node_tls_change(node->tls, options, error, error_size);
     }
     if (err != 0) {
         return err;
     }
-    if (node->tls.mode == KVAPP_TLS_REQUIRE) {
+    if (node->tls->mode == KVAPP_TLS_REQUIRE) {
         peers_require_tls(node);
     }
     const bool has_new_priority = node->options.priority != options->priority;

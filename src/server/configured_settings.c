@@ -1,7 +1,9 @@
 #include "server/configured_settings.h"
 
 #include "base/fixed_text.h"
+#include "cluster/founding.h"
 #include "cluster/node.h"
+#include "cluster/propose/user_changes.h"
 #include "server/connections/front.h"
 #include "server/logins/login.h"
 #include "server/route.h"
@@ -108,8 +110,8 @@ void configured_settings_change(struct kvapp_node *node, const struct kvapp_node
             accounts_set_interim_password(accounts, value[0] == '#' ? value : "");
         }
     }
-    node->founding.prefers_redis_7 = strcmp(all->settings[SETTING_REDIS_COMPATIBILITY].value,
-                                            setting_compatibility_text(false)) == 0;
+    node->founding->prefers_redis_7 = strcmp(all->settings[SETTING_REDIS_COMPATIBILITY].value,
+                                             setting_compatibility_text(false)) == 0;
     all->has_settled |= all->is_done; /* A later reload does not make clients wait. */
     accounts->is_waiting = !all->has_settled;
 }
@@ -171,7 +173,7 @@ void configured_settings_init(struct kvapp_node *node, const struct kvapp_node_o
         struct administrator admin;
         CHECK(initial_admin_parse(slice_of_string(options->initial_admin), &admin) == NULL);
         accounts_set_initial_admin(&node->front->users->accounts, &admin);
-        node->user_changes.has_initial_admin = true;
+        node->user_changes->has_initial_admin = true;
         all->settings[CONFIGURED_ADMIN] =
             (struct configured_setting){.is_given = true, .is_pending = true};
         all->is_done = false;

@@ -2,6 +2,7 @@
 
 #include "base/amounts.h"
 #include "cluster/feature.h"
+#include "cluster/snapshots/snapshots.h"
 #include "server/server.h"
 
 enum {
@@ -73,7 +74,7 @@ static bool is_packing_due(const struct defragment *defragment, const struct kva
     const uint64_t state = kv_memory(node->machine.kv);
     const uint64_t peak = defragment->state_peak;
     const bool has_shrunk = peak - state > peak / 100 * SHRINK_PERCENT_MIN;
-    return (has_shrunk || node->snapshot.taken_count != defragment->snapshots) &&
+    return (has_shrunk || node->snapshot->taken_count != defragment->snapshots) &&
            node->memory.own.available >= state / 4;
 }
 
@@ -93,7 +94,7 @@ static void check(struct defragment *defragment, struct kvapp_node *node)
     }
     defragment->is_calm = true;
     if (is_packing_due(defragment, node)) {
-        defragment->snapshots = node->snapshot.taken_count;
+        defragment->snapshots = node->snapshot->taken_count;
         defragment->packed = (struct kv_pack_cursor){0};
         defragment->phase = DEFRAGMENT_PACKING;
     } else if (memory_compactable(&node->memory) >= useful_holes(&node->memory)) {
@@ -107,8 +108,8 @@ static void check(struct defragment *defragment, struct kvapp_node *node)
  * snapshot shares the nodes for a long time, so they cannot move. */
 static bool is_hindered(const struct kvapp_node *node)
 {
-    return kv_is_suspended(node->machine.kv) || node->load.kv != NULL ||
-           snapshot_holds_state(&node->snapshot);
+    return kv_is_suspended(node->machine.kv) || node->load->kv != NULL ||
+           snapshot_holds_state(node->snapshot);
 }
 
 static void advance(struct defragment *defragment, struct kvapp_node *node)

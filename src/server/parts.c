@@ -12,9 +12,34 @@
  *     resume     clients and servers that waited
  */
 #include "base/amounts.h"
+#include "cluster/admin/admin.h"
+#include "cluster/apply/apply.h"
+#include "cluster/cluster_clock.h"
+#include "cluster/disk/disk_full.h"
+#include "cluster/disk/small_disk.h"
+#include "cluster/health/alarm.h"
+#include "cluster/health/write_obstacle.h"
+#include "cluster/inputs/inputs.h"
+#include "cluster/members/leadership_transfer.h"
+#include "cluster/members/membership.h"
+#include "cluster/memory/eviction.h"
+#include "cluster/memory/key_uses.h"
 #include "cluster/node.h"
+#include "cluster/own_facts.h"
 #include "cluster/peers/peers.h"
 #include "cluster/peers/replace_lost.h"
+#include "cluster/propose/propose.h"
+#include "cluster/propose/user_changes.h"
+#include "cluster/quarantine/quarantine.h"
+#include "cluster/reads/reads.h"
+#include "cluster/snapshots/catch_up.h"
+#include "cluster/snapshots/compaction.h"
+#include "cluster/snapshots/snapshots.h"
+#include "cluster/waits/waits.h"
+#include "cluster/witness/witness.h"
+#include "cluster/writes/commit_stall.h"
+#include "cluster/writes/pending_writes.h"
+#include "cluster/writes/write_phases.h"
 #include "server/connections/activity.h"
 #include "server/connections/front.h"
 #include "server/feature.h"
@@ -43,10 +68,10 @@ static void start_io(struct kvapp_node *node)
 
 static void apply(struct kvapp_node *node)
 {
-    const uint64_t begin_us = latency_begin(&node->latency);
+    const uint64_t begin_us = latency_begin(node->latency);
     state_machine_begin_turn(&node->machine);
     apply_committed(node);
-    latency_end(&node->latency, LATENCY_APPLY, begin_us);
+    latency_end(node->latency, LATENCY_APPLY, begin_us);
 }
 
 /* A command that waits for memory may get it from a snapshot, or from what was deleted before. */
@@ -63,9 +88,9 @@ static void take_snapshot(struct kvapp_node *node)
     if (!kv_is_suspended(node->machine.kv)) {
         state_digest_send(node);
     }
-    const uint64_t begin_us = latency_begin(&node->latency);
+    const uint64_t begin_us = latency_begin(node->latency);
     snapshot_take(node);
-    latency_end(&node->latency, LATENCY_SNAPSHOT, begin_us);
+    latency_end(node->latency, LATENCY_SNAPSHOT, begin_us);
 }
 
 static void free_deleted(struct kvapp_node *node)
@@ -73,7 +98,7 @@ static void free_deleted(struct kvapp_node *node)
     if (is_busy(node)) {
         return;
     }
-    if (node->load.kv != NULL || kv_lazy_free_step(node->machine.kv, LAZY_FREE_NODES)) {
+    if (node->load->kv != NULL || kv_lazy_free_step(node->machine.kv, LAZY_FREE_NODES)) {
         defragment_step(node);
     } else {
         node->shared.more_work = true;

@@ -7,6 +7,7 @@
  * port serves the same pages.
  */
 #include "base/fixed_text.h"
+#include "cluster/members/membership.h"
 #include "cluster/node.h"
 #include "cluster/peers/peers.h"
 #include "io/address.h"
@@ -277,7 +278,7 @@ static uint32_t open_browser_port(struct kvapp_node *node, uint32_t http_port)
 /* Makes sure that browsers reach the open HTTP port, and logs the address for them. */
 static void welcome_browsers(struct kvapp_node *node, uint32_t http_port)
 {
-    const char *secure = node->tls.mode == KVAPP_TLS_REQUIRE ? "s" : "";
+    const char *secure = node->tls->mode == KVAPP_TLS_REQUIRE ? "s" : "";
     const char *address = node->front->http_address;
     const bool is_refused = browsers_refuse_port(http_port);
     const uint32_t second = is_refused ? open_browser_port(node, http_port) : 0;
@@ -354,7 +355,7 @@ static void check_default_http_port(struct kvapp_node *node)
 void server_check_http_port(struct kvapp_node *node)
 {
     struct port *http = node->front->http;
-    if (!node->membership.has_changed || http == NULL || http->listeners.count == 0) {
+    if (!node->membership->has_changed || http == NULL || http->listeners.count == 0) {
         return;
     }
     const uint32_t chosen = node->options.http_port;

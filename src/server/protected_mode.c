@@ -1,6 +1,7 @@
 #include "server/protected_mode.h"
 
 #include "cluster/health/health.h"
+#include "cluster/known_members.h"
 #include "cluster/node.h"
 #include "server/connections/front.h"
 #include "server/logins/login.h"

@@ -2,8 +2,11 @@
 
 #include "base/escape.h"
 #include "base/fixed_text.h"
+#include "cluster/founding.h"
 #include "cluster/health/health.h"
+#include "cluster/known_members.h"
 #include "cluster/node.h"
+#include "cluster/state_machine/replay.h"
 #include "io/address.h"
 #include "server/connections/front.h"
 #include "server/logins/login.h"
@@ -39,7 +42,7 @@ static enum readiness_state find_state(struct kvapp_node *node)
     if (node->config.is_witness) {
         return node_is_caught_up(node) ? READINESS_READY : READINESS_CATCHING_UP;
     }
-    if (!login_has_current_users(node) || !replay_is_done(&node->replay) ||
+    if (!login_has_current_users(node) || !replay_is_done(node->replay) ||
         node->level.used < level_of(newest_members(node))) {
         return READINESS_CATCHING_UP;
     }
@@ -115,7 +118,7 @@ struct client_options {
 static void put_access(const struct kvapp_node *node, const struct client_options *names,
                        struct buf *out)
 {
-    const struct node_tls *tls = &node->tls;
+    const struct node_tls *tls = node->tls;
     const struct user *user = accounts_default(&node->front->users->accounts)->user;
     if (tls->mode == KVAPP_TLS_REQUIRE) {
         buf_print(out, "%s", names->tls);
@@ -136,7 +139,7 @@ static void put_access(const struct kvapp_node *node, const struct client_option
 
 static void log_commands(struct kvapp_node *node)
 {
-    const struct client_options of_kvapp = {node->tls.authorities == NULL ? " --tls" : "",
+    const struct client_options of_kvapp = {node->tls->authorities == NULL ? " --tls" : "",
                                             "--tls-ca", " --tls-cert FILE --tls-key FILE",
                                             " --user default", " --user NAME"};
     static const struct client_options of_redis = {" --tls", "--cacert", " --cert FILE --key FILE",
@@ -174,7 +177,7 @@ static void log_ready(struct kvapp_node *node)
     log_commands(node);
     if (node->front->http_address[0] != '\0' && !node->server->lacks_browser_port) {
         TRACE(&node->trace, TRACE_INFO, "web console: http%s://%s/",
-              node->tls.mode == KVAPP_TLS_REQUIRE ? "s" : "",
+              node->tls->mode == KVAPP_TLS_REQUIRE ? "s" : "",
               connectable(node->front->http_address).text);
     }
 }

@@ -5,9 +5,19 @@
  *     storage_open ──► empty ──► admission_start or join_start ──► the id ──► storage_open
  *          └─► on_opened ──► FACTS ──► the role ──► snapshot_load_begin ──► on_loaded
  */
+#include "cluster/cluster_clock.h"
 #include "cluster/copied_directory.h"
+#include "cluster/inputs/inputs.h"
+#include "cluster/members/membership.h"
+#include "cluster/members/other_cluster.h"
 #include "cluster/node.h"
+#include "cluster/own_facts.h"
 #include "cluster/peers/peers.h"
+#include "cluster/quarantine/quarantine.h"
+#include "cluster/reads/reads.h"
+#include "cluster/snapshots/snapshots.h"
+#include "cluster/waits/waits.h"
+#include "cluster/witness/witness.h"
 #include "server/connections/front.h"
 #include "server/route.h"
 #include "server/server.h"
@@ -35,7 +45,7 @@ static uint64_t fit(void *context, uint64_t first, uint64_t last)
 static uint64_t send_limit(void *context, uint8_t child)
 {
     const struct kvapp_node *node = context;
-    return new_servers_limit(&node->new_servers, child);
+    return new_servers_limit(node->new_servers, child);
 }
 
 static int start_raft(struct kvapp_node *node, const struct storage_recovered *restored,
@@ -82,10 +92,10 @@ static int start_raft(struct kvapp_node *node, const struct storage_recovered *r
         .lost_until = restored->lost_until,
         .lost_term = restored->lost_term,
     };
-    node->quarantine.stall.limit_ms = config.disk_stall_ms;
-    reads_start(&node->reads, io_random(node->io));
+    node->quarantine->stall.limit_ms = config.disk_stall_ms;
+    reads_start(node->reads, io_random(node->io));
     forwards_start(node, io_random(node->io));
-    waits_start(&node->waits, io_random(node->io));
+    waits_start(node->waits, io_random(node->io));
     prng_init(&node->front->chance, io_random(node->io));
     int err = raft_new(&config, &state, shared_now_ms(&node->shared), &node->core.raft);
     free(runs);

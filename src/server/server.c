@@ -3,8 +3,27 @@
 #include "base/fixed_text.h"
 #include "base/memory.h"
 #include "base/version.h"
+#include "cluster/admin/admin.h"
+#include "cluster/apply/apply.h"
+#include "cluster/disk/small_disk.h"
+#include "cluster/inputs/inputs.h"
+#include "cluster/log.h"
+#include "cluster/members/membership.h"
+#include "cluster/memory/eviction.h"
+#include "cluster/memory/key_uses.h"
 #include "cluster/node.h"
+#include "cluster/own_facts.h"
 #include "cluster/peers/peers.h"
+#include "cluster/propose/user_changes.h"
+#include "cluster/quarantine/quarantine.h"
+#include "cluster/reads/reads.h"
+#include "cluster/requests/user_names.h"
+#include "cluster/snapshots/snapshots.h"
+#include "cluster/staging/stage.h"
+#include "cluster/waits/waits.h"
+#include "cluster/writes/pending_writes.h"
+#include "cluster/writes/write_phases.h"
+#include "cluster/writes/write_queue.h"
 #include "io/process.h"
 #include "server/connections/front.h"
 #include "server/feature.h"
@@ -49,7 +68,7 @@ static void take_line(void *context, enum trace_level level, const char *line)
     if (node->io == NULL || logs_everything) {
         write_line(node, level, line);
     } else {
-        log_take(&node->log, io_now_us(node->io), level, line);
+        log_take(node->log, io_now_us(node->io), level, line);
     }
 }
 
@@ -103,7 +122,7 @@ static void on_signal(struct io_signal *signal, int number)
     struct server_state *server = CONTAINER_OF(signal, struct server_state, signal);
     struct kvapp_node *node = server->embedder.node;
     if (number == SIGHUP) {
-        node_tls_reload(&node->tls);
+        node_tls_reload(node->tls);
         node->options.settings->reload(node->options.settings->context);
         return;
     }
@@ -171,7 +190,7 @@ static struct client_totals measure_clients(const struct kvapp_node *node)
     struct client_totals totals = client_buffers_measure(node->front);
     totals.forwarded = peers_response_backlog(node->peers);
     totals.buffers +=
-        totals.forwarded + node->reads.starved.queue.size + features_client_memory(node->front);
+        totals.forwarded + node->reads->starved.queue.size + features_client_memory(node->front);
     return totals;
 }
 
@@ -217,23 +236,23 @@ static void init_node(struct kvapp_node *node, const struct node_config *config,
         .context = node,
         .level = (enum trace_level)options->log_level,
     };
-    node->latency.shared = &node->shared;
-    node->tls =
-        (struct node_tls){.shared = &node->shared, .core = &node->core, .facts = &node->facts};
+    node->latency->shared = &node->shared;
+    *node->tls = (struct node_tls){
+        .node = node, .shared = &node->shared, .core = &node->core, .facts = node->facts};
     node->level = (struct level){.understood = LEVEL_NEWEST, .used = LEVEL_FIRST};
-    node->membership.own_index = PEER_NO_MEMBERSHIP;
+    node->membership->own_index = PEER_NO_MEMBERSHIP;
     memory_init(&node->memory, node);
     list_init(&node->callers);
     scheduler_init(&node->shared.scheduler);
-    log_init(&node->log, write_line, node);
-    reads_init(&node->reads);
-    waits_init(&node->waits, node);
-    list_init(&node->user_changes.held.all);
-    snapshot_init(&node->snapshot);
+    log_init(node->log, write_line, node);
+    reads_init(node->reads);
+    waits_init(node->waits, node);
+    list_init(&node->user_changes->held.all);
+    snapshot_init(node->snapshot, node);
     state_machine_init(&node->machine, &node->shared);
     node->machine.loans.has_client = apply_has_client;
     quarantine_init(node);
-    pending_writes_init(&node->pending_writes, PENDING_WRITES_MAX);
+    pending_writes_init(node->pending_writes, PENDING_WRITES_MAX);
     node->server = memory_new(1, sizeof *node->server);
     io_timer_init(&node->server->wake, on_wake);
     node->server->signal.on_done = on_signal;
@@ -260,10 +279,10 @@ static void init_rooms(struct kvapp_node *node)
                                             .config = &node->config,
                                             .options = &node->options,
                                             .trace = &node->trace,
-                                            .tls = &node->tls,
+                                            .tls = node->tls,
                                             .memory = &node->memory,
                                             .loans = &node->machine.loans,
-                                            .latency = &node->latency,
+                                            .latency = node->latency,
                                             .peers = node->peers,
                                             .reports = &node->peers->reports,
                                             .histories = &node->peers->histories,
@@ -273,7 +292,7 @@ static void init_rooms(struct kvapp_node *node)
     node->peers->witness_metrics.write_own = statistics_write_metrics;
     if (node->server->owns_io) {
         node->front->process = io_process;
-        node->small_disk.read_space = read_free_space;
+        node->small_disk->read_space = read_free_space;
         node->front->process_start_ms = io_process_start_ms();
         node->front->busy_us = io_busy_us;
         limit_clients(node);
@@ -285,26 +304,26 @@ static void init_rooms(struct kvapp_node *node)
 static void free_parts(struct kvapp_node *node)
 {
     quarantine_done(node);
-    log_done(&node->log);
+    log_done(node->log);
     if (node->peers != NULL) {
         features_done(node);
         front_free(node->front);
         peers_free(node->peers);
     }
-    pending_writes_done(&node->pending_writes);
-    write_phases_done(&node->write_phases);
-    reads_done(&node->reads);
-    waits_done(&node->waits);
-    eviction_done(&node->eviction);
-    key_uses_done(&node->uses);
-    latency_monitor_done(&node->latency);
-    buf_done(&node->apply.piece);
-    buf_done(&node->membership.received);
-    write_queue_done(&node->queue);
-    staging_done(&node->staging);
-    user_names_done(&node->user_names);
+    pending_writes_done(node->pending_writes);
+    write_phases_done(node->write_phases);
+    reads_done(node->reads);
+    waits_done(node->waits);
+    eviction_done(node->eviction);
+    key_uses_done(node->uses);
+    latency_monitor_done(node->latency);
+    buf_done(&node->apply->piece);
+    buf_done(&node->membership->received);
+    write_queue_done(node->queue);
+    staging_done(node->staging);
+    user_names_done(node->user_names);
     raft_free(node->core.raft);
-    own_facts_done(&node->facts);
+    own_facts_done(node->facts);
     admin_reset_done(&node->server->admin_reset);
     defragment_done(node);
     snapshot_done(node);
@@ -315,7 +334,7 @@ static void free_parts(struct kvapp_node *node)
     state_machine_done(&node->machine);
     memory_done(&node->memory);
     if (node->io != NULL) {
-        node_tls_done(&node->tls);
+        node_tls_done(node->tls);
     }
     if (node->server->signal_started) {
         io_signal_stop(node->io, &node->server->signal);
@@ -378,7 +397,7 @@ int node_new_on(struct io *io, const struct kvapp_node_options *options, char *e
     if (err != 0) {
         return err;
     }
-    struct kvapp_node *node = memory_new(1, sizeof *node);
+    struct kvapp_node *node = node_allocate();
     init_node(node, &config, options);
     node->io = io;
     err = io == NULL ? make_io(node, error, error_size) : 0;
@@ -390,7 +409,7 @@ int node_new_on(struct io *io, const struct kvapp_node_options *options, char *e
     configured_settings_init(node, options);
     admin_reset_init(node);
     trust_init(node);
-    err = node_tls_change(&node->tls, options, error, error_size);
+    err = node_tls_change(node->tls, options, error, error_size);
     if (err == 0) {
         err = bind_ports(node, error, error_size);
     }

@@ -1,7 +1,9 @@
 #include "server/trust.h"
 
 #include "base/key_hash.h"
+#include "cluster/health/problems.h"
 #include "cluster/node.h"
+#include "cluster/own_facts.h"
 #include "cluster/peers/peers.h"
 #include "cluster/protections/differences.h"
 #include "cluster/protections/recorded.h"
@@ -22,13 +24,13 @@ enum { LOOK_MS = 1000, NEWS_MS = 100 /* after a change */, KEYS_AT_ONCE = LIMIT(
 void trust_enforce_step(struct kvapp_node *node)
 {
     struct trust *trust = &node->server->trust;
-    if (node->tls.awaits_members && differences_share_authorities(node)) {
-        node_tls_reload(&node->tls);
+    if (node->tls->awaits_members && differences_share_authorities(node)) {
+        node_tls_reload(node->tls);
     }
-    const bool has_new_keys = trust->revoked_version != node->facts.revoked_version;
-    if (has_new_keys || trust->tls_version != node->tls.version) {
-        trust->revoked_version = node->facts.revoked_version;
-        trust->tls_version = node->tls.version;
+    const bool has_new_keys = trust->revoked_version != node->facts->revoked_version;
+    if (has_new_keys || trust->tls_version != node->tls->version) {
+        trust->revoked_version = node->facts->revoked_version;
+        trust->tls_version = node->tls->version;
         revocations_apply(node, has_new_keys);
         certificates_recheck(node->front);
     }
@@ -44,7 +46,7 @@ static void read_state(struct kvapp_node *node, const struct map *map)
     struct trust *trust = &node->server->trust;
     struct buf keys = {0};
     trust_put_revoked(map, &keys);
-    own_facts_revoke(&node->facts, buf_slice(&keys));
+    own_facts_revoke(node->facts, buf_slice(&keys));
     buf_done(&keys);
     /* A replayed entry is older than any connection. */
     if (node->front->users->accounts.is_known) {
@@ -77,7 +79,7 @@ static void submit(struct kvapp_node *node, struct slice arguments)
 
 static void record_revoked(struct kvapp_node *node, const struct map *map)
 {
-    const struct buf *known = &node->facts.revoked;
+    const struct buf *known = &node->facts->revoked;
     struct buf arguments = {0};
     size_t count = 0;
     buf_put_sized(&arguments, slice_of_string("revoke"));
@@ -138,7 +140,7 @@ static void record_protections(struct kvapp_node *node, const struct map *map,
 
 static void look(struct kvapp_node *node, const struct map *map)
 {
-    struct trust_problems *problems = &node->trust_problems;
+    struct trust_problems *problems = node->trust_problems;
     const bool was_lost = problems->protections_lost[0] != '\0';
     problems->protections_lost[0] = problems->etcd_takeover[0] = '\0';
     certificates_explain_due(node->front, problems->client_certificate, HEALTH_SENTENCE_SIZE);

@@ -5,8 +5,19 @@
  *         └───────────────────┴──── failure ────┴──────────────────►┘
  */
 #include "base/amounts.h"
+#include "cluster/admin/admin.h"
+#include "cluster/inputs/inputs.h"
+#include "cluster/log.h"
+#include "cluster/members/leadership_transfer.h"
+#include "cluster/members/membership.h"
 #include "cluster/node.h"
+#include "cluster/own_facts.h"
 #include "cluster/peers/peers.h"
+#include "cluster/propose/propose.h"
+#include "cluster/quarantine/quarantine.h"
+#include "cluster/reads/reads.h"
+#include "cluster/snapshots/snapshots.h"
+#include "cluster/writes/write_queue.h"
 #include "server/connections/front.h"
 #include "server/feature.h"
 #include "server/server.h"
@@ -28,7 +39,7 @@ void server_close(struct kvapp_node *node)
     }
     state_machine_end(&node->machine);
     if (node->ended_err == 0) {
-        quarantine_stop(&node->quarantine);
+        quarantine_stop(node->quarantine);
     }
     io_timer_cancel(node->io, &node->server->listen_again);
     io_listeners_close(node->io, &node->peers->listeners);
@@ -75,7 +86,7 @@ static bool is_closed(const struct kvapp_node *node)
 {
     return node->core.storage == NULL && front_is_closed(node->front) &&
            list_empty(&node->peers->inbound) && peers_closed(node->peers) &&
-           features_are_closed(node) && own_facts_are_closed(&node->facts);
+           features_are_closed(node) && own_facts_are_closed(node->facts);
 }
 
 void kvapp_node_stop(struct kvapp_node *node)
@@ -83,7 +94,7 @@ void kvapp_node_stop(struct kvapp_node *node)
     if (node->shared.state == NODE_STARTING) {
         node->shared.state = NODE_DRAINING;
     } else if (node->shared.state == NODE_SERVING) {
-        log_flush(&node->log, io_now_us(node->io));
+        log_flush(node->log, io_now_us(node->io));
         TRACE(&node->trace, TRACE_INFO, "stopping");
         node->shared.state = NODE_DRAINING;
         node->server->drain_until_us = io_now_us(node->io) + DRAIN_MS * 1000;
@@ -98,8 +109,8 @@ void kvapp_node_stop(struct kvapp_node *node)
  * more than the batch. Other requests would have to wait, too, so there must be none. */
 static void expect_clients(struct kvapp_node *node)
 {
-    const struct write_delay *writes = &node->queue.delay;
-    const struct read_delay *reads = &node->reads.delay;
+    const struct write_delay *writes = &node->queue->delay;
+    const struct read_delay *reads = &node->reads->delay;
     const uint64_t now_us = io_now_us(node->io);
     if (writes->expects_clients && now_us < writes->due_us && reads_none(node)) {
         io_expect(node->io, write_delay_missing_clients(writes), now_us + TOGETHER_US);
@@ -122,7 +133,7 @@ static void set_wake(struct kvapp_node *node)
         /* Timers that expire within one period share a turn. */
         wake_us += pace_us - 1;
         wake_us -= wake_us % pace_us;
-        const uint64_t until_us[] = {node->queue.delay.until_us, node->reads.delay.until_us};
+        const uint64_t until_us[] = {node->queue->delay.until_us, node->reads->delay.until_us};
         for (size_t i = 0; i < 2; i++) {
             wake_us = until_us[i] != 0 ? least(wake_us, until_us[i]) : wake_us;
         }
@@ -157,7 +168,7 @@ static void wait_for_cluster(struct kvapp_node *node)
 void node_turn(struct kvapp_node *node)
 {
     node->shared.more_work = false;
-    log_step(&node->log, io_now_us(node->io));
+    log_step(node->log, io_now_us(node->io));
     if (node->shared.stopped_err != 0) {
         node_fail(node, node->shared.stopped_err, node->shared.stopped_by);
     }
@@ -172,7 +183,7 @@ void node_turn(struct kvapp_node *node)
     peers_flush(node->peers);
     features_flush(node);
     front_flush(node->front);
-    if (node->membership.removed && node->shared.state == NODE_SERVING) {
+    if (node->membership->removed && node->shared.state == NODE_SERVING) {
         membership_end(node);
         kvapp_node_stop(node); /* Open requests still get replies. */
     }

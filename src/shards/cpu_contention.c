@@ -2,6 +2,8 @@
 
 #include "base/amounts.h"
 #include "cluster/node.h"
+#include "cluster/reads/reads.h"
+#include "cluster/writes/write_queue.h"
 #include "server/server.h"
 
 enum {
@@ -27,6 +29,6 @@ void cpu_contention_step(struct cpu_contention *contention, struct kvapp_node *n
     /* A simulated server must not depend on the real scheduler. */
     if (node->server->owns_io && node_leads(node) && now_us >= contention->sampled_us + PERIOD_US) {
         const bool is_contended = cpu_contention_sample(contention, now_us, io_scheduling());
-        node->queue.delay.doublings = node->reads.delay.doublings = is_contended ? DOUBLINGS : 0;
+        node->queue->delay.doublings = node->reads->delay.doublings = is_contended ? DOUBLINGS : 0;
     }
 }

@@ -29,7 +29,7 @@ void shards_front_init(struct kvapp_node *node)
                                                            .config = &node->config,
                                                            .options = &node->options,
                                                            .trace = &node->trace,
-                                                           .tls = &node->tls,
+                                                           .tls = node->tls,
                                                            .put_console_url = put_console_url,
                                                            .on_publication = pubsub_shards_receive,
                                                            .on_link_closed = pubsub_shards_forget});

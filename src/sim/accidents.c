@@ -14,7 +14,10 @@
 #include "sim/server.h"
 
 #include "base/memory.h"
+#include "cluster/interface/submit.h"
+#include "cluster/known_members.h"
 #include "cluster/peers/peers.h"
+#include "cluster/propose/propose.h"
 #include "server/server.h"
 
 #include <inttypes.h>

@@ -3,6 +3,7 @@
 #include "base/amounts.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "cluster/founding.h"
 #include "log/layout.h"
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
@@ -159,7 +160,7 @@ void cluster_start(struct server *server)
         server->node->level.understood = LEVEL_FLOOR;
     } else {
         server->was_new = true;
-        server->node->founding.is_skipped = simulation->options->calm;
+        server->node->founding->is_skipped = simulation->options->calm;
     }
 }
 

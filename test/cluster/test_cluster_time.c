@@ -1,4 +1,6 @@
 /* The cluster time of whole servers. test/cluster/test_node_clock.c covers the arithmetic. */
+#include "cluster/cluster_clock.h"
+#include "cluster/health/alarm.h"
 #include "server_cluster.h"
 
 enum { HOUR_MS = 3600 * 1000 };
@@ -15,7 +17,7 @@ static void stall(struct cluster *cluster, uint64_t duration_us)
 
 static bool leader_knows_a_clock_that_is_ahead(struct cluster *cluster)
 {
-    const struct clock_sample *samples = cluster->chosen->clock.samples;
+    const struct clock_sample *samples = cluster->chosen->clock->samples;
     for (size_t i = 0; i < MEMBERS_MAX; i++) {
         if (samples[i].wall_us > sim_world_wall_us(cluster->world) + SECOND_US) {
             return true;
@@ -49,17 +51,17 @@ static void a_stall_in_the_middle_of_a_turn_does_not_count_twice(void **state)
 
 static bool leader_has_warned(struct cluster *cluster)
 {
-    return cluster->chosen->alarms.clock.is_logged;
+    return cluster->chosen->alarms->clock.is_logged;
 }
 
 static bool leader_has_looked_again(struct cluster *cluster)
 {
-    return cluster->chosen->alarms.look_ms > (uint64_t)cluster->status;
+    return cluster->chosen->alarms->look_ms > (uint64_t)cluster->status;
 }
 
 static void run_for_seconds(struct cluster *cluster, int seconds)
 {
-    cluster->status = (int)cluster->chosen->alarms.look_ms + 1000 * seconds;
+    cluster->status = (int)cluster->chosen->alarms->look_ms + 1000 * seconds;
     run_until(cluster, leader_has_looked_again);
 }
 
@@ -86,7 +88,7 @@ static void the_leader_warns_only_after_a_majority_of_the_clocks_was_ahead(void 
 
     jump_and_return(&cluster, 2);
     assert_true(leader_has_warned(&cluster));
-    assert_int_equal(cluster_clock_recovery_ms(&cluster.chosen->clock) / HOUR_MS, 26);
+    assert_int_equal(cluster_clock_recovery_ms(cluster.chosen->clock) / HOUR_MS, 26);
     cluster_done(&cluster);
 }
 

@@ -1,7 +1,10 @@
 /* A cache on three simulated servers: when it evicts keys, and how it copes with a slow disk. */
 #include "server_cluster.h"
 
+#include "cluster/disk/small_disk.h"
 #include "cluster/memory/ceiling.h"
+#include "cluster/memory/eviction.h"
+#include "cluster/snapshots/snapshots.h"
 #include "server/defragment.h"
 #include "store/commands/call.h"
 
@@ -19,8 +22,8 @@ static void interfere(struct cluster *cluster)
     for (size_t i = 0; i < SERVERS; i++) {
         struct kvapp_node *node = cluster->nodes[i];
         sim_memory_set(cluster->hosts[i], &(struct io_memory){.used = node->memory.trees});
-        if (node->snapshot.state == SNAPSHOT_PAUSING) {
-            io_timer_set(node->io, &node->snapshot.pause, io_now_us(node->io) + 60 * SECOND_US);
+        if (node->snapshot->state == SNAPSHOT_PAUSING) {
+            io_timer_set(node->io, &node->snapshot->pause, io_now_us(node->io) + 60 * SECOND_US);
         }
     }
 }
@@ -99,7 +102,7 @@ static void a_stalled_snapshot_neither_fails_writes_nor_evicts_the_newest_key(vo
         settle(&cluster);
         assert_true(exists(&cluster, (uint8_t)key));
     }
-    assert_non_null(node->snapshot.frozen);
+    assert_non_null(node->snapshot->frozen);
     assert_true(kv_key_count(cluster.chosen->machine.kv) > KEYS / 2);
     cluster_done(&cluster);
 }
@@ -302,7 +305,7 @@ static void a_slow_follower_leaves_disk_space_for_its_next_snapshot(void **state
     cluster.chosen = cluster.nodes[leader_of(&cluster)];
     const size_t slow = (leader_of(&cluster) + 1) % SERVERS;
     assert_int_equal(cluster.nodes[slow]->options.segment_size, SEGMENT_SIZE);
-    cluster.nodes[slow]->small_disk.read_space = read_little_space;
+    cluster.nodes[slow]->small_disk->read_space = read_little_space;
     configure(&cluster, "maxmemory-policy", "allkeys-lru");
     sim_disk_stall(cluster.hosts[slow], UINT64_MAX);
     for (unsigned i = 0; i < 2 * SPARE_SIZE / VALUE_SIZE; i++) {
@@ -339,7 +342,7 @@ static void a_cache_uses_disk_space_that_is_freed_during_a_snapshot(void **state
     struct kvapp_node *leader = start_cache(&cluster, 128, 20);
     disk_size = 3 * SEGMENT_SIZE + 3 * 6 * MIB;
     for (size_t i = 0; i < SERVERS; i++) {
-        cluster.nodes[i]->small_disk.read_space = read_disk_size;
+        cluster.nodes[i]->small_disk->read_space = read_disk_size;
     }
     pass(&cluster, 3000);
     assert_in_range(kv_key_count(leader->machine.kv), KEYS / 4, 6 * MIB / VALUE_SIZE);
@@ -359,7 +362,7 @@ static void a_cache_uses_disk_space_that_is_freed_during_a_snapshot(void **state
     settle(&cluster);
     assert_int_equal(kv_key_count(leader->machine.kv), KEYS);
     for (size_t i = 0; i < SERVERS; i++) {
-        assert_false(snapshot_is_idle(&cluster.nodes[i]->snapshot));
+        assert_false(snapshot_is_idle(cluster.nodes[i]->snapshot));
     }
     cluster_done(&cluster);
 }

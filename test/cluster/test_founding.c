@@ -1,5 +1,7 @@
 /* The steps of cluster/founding.h, while servers restart or are cut off. `kvapp sim --accidents`
  * adds lost disks. */
+#include "cluster/founding.h"
+#include "cluster/interface/submit.h"
 #include "server_cluster.h"
 
 static void restart(struct cluster *cluster, size_t server, enum kvapp_founding founding)

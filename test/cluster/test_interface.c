@@ -1,4 +1,6 @@
 /* Two replicated groups in one process, used only through submit, view and observe. */
+#include "cluster/interface/observe.h"
+#include "cluster/interface/submit.h"
 #include "server_cluster.h"
 
 enum { GROUPS = 2, UNANSWERED = 1 };

@@ -1,5 +1,6 @@
 /* The log of a server: no line is repeated again and again, and each warning says what to do. */
 #include "base/trace.h"
+#include "cluster/log.h"
 #include "cluster/node.h"
 #include "cluster/peers/peers.h"
 #include "server/connections/front.h"

@@ -1,6 +1,7 @@
 /* Parts of the node that need no simulated world: pending writes, options, the tags of reads. */
 #include "base/memory.h"
 #include "cluster/node.h"
+#include "cluster/reads/reads.h"
 #include "cluster/writes/pending_writes.h"
 #include "config/option_table.h"
 #include "server/options.h"
@@ -298,40 +299,42 @@ static void a_read_index_is_for_all_earlier_reads(void **state)
 {
     (void)state;
     char reason[256];
-    static struct kvapp_node node;
-    assert_int_equal(io_new(IO_BACKEND_PORTABLE, reason, sizeof reason, &node.io), 0);
-    reads_init(&node.reads);
-    reads_start(&node.reads, 1000);
-    const struct read_batch *first = wait_here(&node.reads);
-    const struct read_batch *second = wait_here(&node.reads);
-    const struct read_batch *third = wait_here(&node.reads);
-    answer_comes(&node, second->tag, 7);
+    struct kvapp_node *node = node_allocate();
+    assert_int_equal(io_new(IO_BACKEND_PORTABLE, reason, sizeof reason, &node->io), 0);
+    reads_init(node->reads);
+    reads_start(node->reads, 1000);
+    const struct read_batch *first = wait_here(node->reads);
+    const struct read_batch *second = wait_here(node->reads);
+    const struct read_batch *third = wait_here(node->reads);
+    answer_comes(node, second->tag, 7);
     assert_int_equal(first->index, 7);
     assert_int_equal(second->index, 7);
     assert_int_equal(third->index, 0);
-    answer_comes(&node, third->tag, 9);
+    answer_comes(node, third->tag, 9);
     assert_int_equal(first->index, 7);
     assert_int_equal(third->index, 9);
-    reads_done(&node.reads);
-    io_free(node.io);
+    reads_done(node->reads);
+    io_free(node->io);
+    free(node);
 }
 
 /* An answer to a question from before a restart does not confirm later reads. */
 static void an_answer_to_an_earlier_process_answers_no_read(void **state)
 {
     (void)state;
-    static struct kvapp_node node;
-    reads_init(&node.reads);
-    reads_start(&node.reads, 5000);
-    uint64_t older_life = node.reads.next_tag - 1;
-    const struct read_batch *batch = wait_here(&node.reads);
-    answer_comes(&node, older_life, 7);
-    answer_comes(&node, node.reads.next_tag, 7);
-    answer_comes(&node, UINT64_MAX, 7);
+    struct kvapp_node *node = node_allocate();
+    reads_init(node->reads);
+    reads_start(node->reads, 5000);
+    uint64_t older_life = node->reads->next_tag - 1;
+    const struct read_batch *batch = wait_here(node->reads);
+    answer_comes(node, older_life, 7);
+    answer_comes(node, node->reads->next_tag, 7);
+    answer_comes(node, UINT64_MAX, 7);
     assert_int_equal(batch->index, 0);
-    answer_comes(&node, batch->tag, 0); /* refused */
+    answer_comes(node, batch->tag, 0); /* refused */
     assert_int_equal(batch->index, 0);
-    reads_done(&node.reads);
+    reads_done(node->reads);
+    free(node);
 }
 
 static void two_processes_begin_with_different_tags(void **state)

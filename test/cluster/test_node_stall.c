@@ -1,8 +1,11 @@
 /* Three whole servers in the simulated world: leaders that apply nothing, are new, transfer
  * leadership, cannot read their log, execute a long command, or have no memory. */
 #include "cluster/health/health.h"
+#include "cluster/members/leadership_transfer.h"
 #include "cluster/node.h"
 #include "cluster/peers/peers.h"
+#include "cluster/quarantine/quarantine.h"
+#include "cluster/writes/write_queue.h"
 #include "server/connections/front.h"
 #include "server/server.h"
 #include "sim/world/sim.h"
@@ -202,7 +205,7 @@ static void begin(struct scene *scene)
 static void restart_all(struct scene *scene)
 {
     for (size_t i = 0; i < SERVERS; i++) {
-        scene->servers[i].node->quarantine.record->mark = (struct replay_mark){0};
+        scene->servers[i].node->quarantine->record->mark = (struct replay_mark){0};
         crash(&scene->servers[i]);
         boot(scene, i);
     }
@@ -298,7 +301,7 @@ static bool leader_has_committed_all(struct scene *scene)
 {
     const struct kvapp_node *leader = leader_of(scene)->node;
     return kvapp_node_commit_index(leader) == kvapp_node_last_index(leader) &&
-           request_queue_size(&leader->queue.writes) == 0;
+           request_queue_size(&leader->queue->writes) == 0;
 }
 
 static void a_leader_that_transfers_leadership_answers_committed_writes(void **state)

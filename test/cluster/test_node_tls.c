@@ -3,6 +3,7 @@
 
 #include "cluster/node.h"
 #include "cluster/peers/peers.h"
+#include "io/tls.h"
 #include "server/server.h"
 #include "sim/world/sim.h"
 

@@ -1,6 +1,8 @@
 /* The leader's queue of waits (cluster/waits/wait_queue.h): what it offers to whom, and what it
  * does with messages that arrive late. */
 #include "cluster/node.h"
+#include "cluster/waits/waits.h"
+#include "cluster/writes/write_queue.h"
 #include "store/commands/call.h"
 #include "store/encoding/reply_value.h"
 
@@ -15,7 +17,7 @@ enum { TERM = 5, SERVER = 2, OTHER_SERVER = 3, WAIT_ID = 77, NOT_LATE_MS = 1000 
 
 /* A leader, and what it has sent to the server whose client waits. */
 struct leader {
-    struct kvapp_node node;
+    struct kvapp_node *node;
     struct send_buffer out;
     struct send_buffer other_out; /* to the other server */
     struct buf command;
@@ -64,7 +66,8 @@ static int set_up(void **state)
 {
     char reason[200];
     struct leader *leader = calloc(1, sizeof *leader);
-    struct kvapp_node *node = &leader->node;
+    struct kvapp_node *node = node_allocate();
+    leader->node = node;
     assert_int_equal(io_new(IO_BACKEND_PORTABLE, reason, sizeof reason, &node->io), 0);
     node->shared = (struct shared){
         .io = node->io,
@@ -78,9 +81,9 @@ static int set_up(void **state)
     node->machine.kv = kv_new(&kv_options_default);
     send_buffer_init(&leader->out, node->io, 0, NULL);
     send_buffer_init(&leader->other_out, node->io, 0, NULL);
-    wait_queue_init(&node->waits.queue, node);
-    node->waits.queue.term = TERM;
-    node->waits.queue.has_begun = true;
+    wait_queue_init(&node->waits->queue, node);
+    node->waits->queue.term = TERM;
+    node->waits->queue.has_begun = true;
     leader->command = make_command("blpop", "0", WAIT_ID);
     node->config.timing.heartbeat_ms = NOT_LATE_MS;
     *state = leader;
@@ -90,13 +93,14 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     struct leader *leader = *state;
-    wait_queue_done(&leader->node.waits.queue);
+    wait_queue_done(&leader->node->waits->queue);
     send_buffer_done(&leader->out);
     send_buffer_done(&leader->other_out);
-    buf_done(&leader->node.queue.writes.records);
-    kv_free(leader->node.machine.kv);
-    io_free(leader->node.io);
+    buf_done(&leader->node->queue->writes.records);
+    kv_free(leader->node->machine.kv);
+    io_free(leader->node->io);
     buf_done(&leader->command);
+    free(leader->node);
     free(leader);
     return 0;
 }
@@ -110,8 +114,8 @@ static size_t tell(struct leader *leader, uint64_t term)
         .takes_offers = true,
         .command = buf_slice(&leader->command),
     };
-    wait_queue_add(&leader->node, SERVER, &message);
-    return leader->node.waits.queue.waits.count;
+    wait_queue_add(leader->node, SERVER, &message);
+    return leader->node->waits->queue.waits.count;
 }
 
 static void a_message_of_an_earlier_term_is_dropped(void **state)
@@ -141,8 +145,8 @@ static void add(struct leader *leader, uint64_t server, uint64_t id, uint64_t wa
                                          .waited_ms = waited_ms,
                                          .takes_offers = true,
                                          .command = buf_slice(&command)};
-    wait_queue_add(&leader->node, server, &message);
-    wait_queue_serve(&leader->node);
+    wait_queue_add(leader->node, server, &message);
+    wait_queue_serve(leader->node);
     buf_done(&command);
 }
 
@@ -151,10 +155,10 @@ static uint64_t push(struct leader *leader)
 {
     struct reply reply;
     struct buf command = make_command("rpush", "element", 0);
-    const uint64_t index = kv_applied_index(leader->node.machine.kv) + 1;
-    kv_apply(leader->node.machine.kv, index, 0, buf_slice(&command), &reply);
-    const uint64_t cause = wait_queue_written(&leader->node, index);
-    wait_queue_serve(&leader->node);
+    const uint64_t index = kv_applied_index(leader->node->machine.kv) + 1;
+    kv_apply(leader->node->machine.kv, index, 0, buf_slice(&command), &reply);
+    const uint64_t cause = wait_queue_written(leader->node, index);
+    wait_queue_serve(leader->node);
     buf_done(&command);
     return cause;
 }
@@ -165,8 +169,8 @@ static bool take(struct leader *leader, struct caller *caller, uint64_t id)
     struct buf command = make_command("blpop", "0", id);
     const struct request request = {.caller = caller, .id = id, .size = (uint32_t)command.size};
     request_accept(&request);
-    const bool is_kept = wait_queue_answers(&leader->node, &request, buf_slice(&command));
-    wait_queue_serve(&leader->node);
+    const bool is_kept = wait_queue_answers(leader->node, &request, buf_slice(&command));
+    wait_queue_serve(leader->node);
     buf_done(&command);
     return is_kept;
 }
@@ -207,16 +211,16 @@ static void each_element_is_offered_to_the_longest_wait(void **state)
 static void an_element_goes_to_the_next_when_a_server_does_not_answer(void **state)
 {
     struct leader *leader = *state;
-    leader->node.config.timing.heartbeat_ms = 0; /* Every offer is late at once. */
+    leader->node->config.timing.heartbeat_ms = 0; /* Every offer is late at once. */
     add(leader, SERVER, 1, 20);
     add(leader, OTHER_SERVER, 2, 10);
     (void)push(leader);
     expect_offers(&leader->out, 1, 0);
-    assert_int_equal(wait_queue_oldest_cause(&leader->node.waits.queue), 1);
-    wait_queue_serve(&leader->node);
+    assert_int_equal(wait_queue_oldest_cause(&leader->node->waits->queue), 1);
+    wait_queue_serve(leader->node);
     expect_offers(&leader->out, 0, 0);
     expect_offers(&leader->other_out, 2, 0);
-    assert_int_equal(leader->node.waits.queue.waits.count, 2);
+    assert_int_equal(leader->node->waits->queue.waits.count, 2);
 }
 
 static void an_offer_that_may_be_lost_is_made_again(void **state)
@@ -227,7 +231,7 @@ static void an_offer_that_may_be_lost_is_made_again(void **state)
     expect_offers(&leader->out, 1, 0);
     add(leader, SERVER, 1, 30); /* The server has connected again. */
     expect_offers(&leader->out, 1, 0);
-    assert_int_equal(leader->node.waits.queue.waits.count, 1);
+    assert_int_equal(leader->node->waits->queue.waits.count, 1);
 }
 
 static void a_client_that_gives_up_leaves_its_element_to_the_next(void **state)
@@ -236,17 +240,17 @@ static void a_client_that_gives_up_leaves_its_element_to_the_next(void **state)
     add(leader, SERVER, 1, 20);
     add(leader, OTHER_SERVER, 2, 10);
     (void)push(leader);
-    wait_queue_give_up(&leader->node, 1);
-    wait_queue_give_up(&leader->node, 1); /* The message may come twice. */
-    wait_queue_serve(&leader->node);
+    wait_queue_give_up(leader->node, 1);
+    wait_queue_give_up(leader->node, 1); /* The message may come twice. */
+    wait_queue_serve(leader->node);
     expect_offers(&leader->other_out, 2, 0);
     /* The reply to the push still waits for this client. */
-    assert_int_equal(wait_queue_oldest_cause(&leader->node.waits.queue), 1);
+    assert_int_equal(wait_queue_oldest_cause(&leader->node->waits->queue), 1);
 }
 
 static size_t queued_writes(const struct leader *leader)
 {
-    struct request_queue queue = leader->node.queue.writes;
+    struct request_queue queue = leader->node->queue->writes;
     struct request request;
     struct slice command;
     size_t count = 0;
@@ -262,7 +266,7 @@ static void the_longest_wait_gets_the_first_element(void **state)
 {
     struct leader *leader = *state;
     struct caller caller;
-    caller_init(&caller, &leader->node, count_answer);
+    caller_init(&caller, leader->node, count_answer);
     add(leader, SERVER, 1, 20);
     add(leader, OTHER_SERVER, 2, 10);
     (void)push(leader);
@@ -280,7 +284,7 @@ static void a_command_that_would_find_nothing_is_answered_without_an_entry(void 
 {
     struct leader *leader = *state;
     struct caller caller;
-    caller_init(&caller, &leader->node, count_answer);
+    caller_init(&caller, leader->node, count_answer);
     assert_true(take(leader, &caller, 1));
     assert_int_equal(caller.write_index, 1);
     (void)push(leader);

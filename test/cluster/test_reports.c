@@ -1,7 +1,13 @@
 /* How a server learns the status of the other members for the web page: cluster/peers/reports.c and
  * console/dashboard/http_cluster.c. */
 #include "cluster/health/health.h"
+#include "cluster/inputs/inputs.h"
+#include "cluster/interface/submit.h"
+#include "cluster/known_members.h"
+#include "cluster/members/leadership_transfer.h"
 #include "cluster/peers/peers.h"
+#include "cluster/snapshots/snapshots.h"
+#include "cluster/witness/witness.h"
 #include "console/dashboard/history.h"
 #include "console/dashboard/http_cluster.h"
 #include "server_cluster.h"
@@ -195,7 +201,7 @@ static void a_damaged_snapshot_is_reported_until_it_is_replaced(void **state)
     (void)snapshot_ask(witness);
     run_until(&cluster, witness_has_snapshot);
     assert_true(witness_is_intact(&cluster));
-    witness->witness.scrub.damaged_index = storage_snapshot_newest(witness->core.storage);
+    witness->witness->scrub.damaged_index = storage_snapshot_newest(witness->core.storage);
     assert_false(witness_is_intact(&cluster));
     run_until(&cluster, witness_is_intact);
     cluster_done(&cluster);
@@ -207,9 +213,9 @@ static void a_data_member_that_applies_late_reports_a_slow_failover(void **state
     (void)state;
     (void)start_with_witness(&cluster);
     struct kvapp_node *follower = cluster.nodes[leader_of(&cluster) == 0 ? 1 : 0];
-    follower->commit_marks.overdue_index = node_progress(follower);
+    follower->commit_marks->overdue_index = node_progress(follower);
     assert_false(has_problem(follower, HEALTH_SLOW_FAILOVER));
-    follower->commit_marks.overdue_index++;
+    follower->commit_marks->overdue_index++;
     assert_true(has_problem(follower, HEALTH_SLOW_FAILOVER));
     cluster_done(&cluster);
 }

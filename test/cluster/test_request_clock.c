@@ -1,4 +1,5 @@
 /* The clock by which requests expire. */
+#include "cluster/disk/small_disk.h"
 #include "server_cluster.h"
 
 static uint64_t end_us;
@@ -33,7 +34,7 @@ static void the_clock_stands_still_during_a_freeze_and_never_goes_back(void **st
     struct cluster cluster;
     cluster_init(&cluster);
     run_until(&cluster, is_founded);
-    cluster.nodes[0]->small_disk.read_space = read_clock;
+    cluster.nodes[0]->small_disk->read_space = read_clock;
     pass_seconds(&cluster, 3);
     const uint64_t lag_ms = real_ms - newest_ms;
     sim_host_pause(cluster.hosts[0], UINT64_MAX);

@@ -1,6 +1,9 @@
 /* How a server reads its free disk space while a snapshot is unfinished. */
 #include "server_cluster.h"
 
+#include "cluster/disk/disk_full.h"
+#include "cluster/disk/small_disk.h"
+#include "cluster/snapshots/snapshots.h"
 #include "store/commands/call.h"
 
 enum { MIB = 1024 * 1024 };
@@ -30,7 +33,7 @@ static void pass_seconds(struct cluster *cluster, uint64_t seconds)
 static void read_now(struct kvapp_node *node, uint64_t size)
 {
     free_size = size;
-    node->small_disk.read_us = 0;
+    node->small_disk->read_us = 0;
     small_disk_step(node);
 }
 
@@ -69,23 +72,23 @@ static void freed_space_does_not_lower_the_limit_of_a_cache_during_a_snapshot(vo
     (void)state;
     struct cluster cluster;
     struct kvapp_node *node = start_cache(&cluster);
-    node->small_disk.read_space = read_free_size;
+    node->small_disk->read_space = read_free_size;
     node->options.segment_size = 4 * MIB;
-    node->small_disk.newest_size = 300 * MIB;
-    node->disk_full.is_full = true;
-    node->snapshot.has_failed = true;
+    node->small_disk->newest_size = 300 * MIB;
+    node->disk_full->is_full = true;
+    node->snapshot->has_failed = true;
     read_now(node, MIB);
-    const uint64_t limit = node->small_disk.state_max;
+    const uint64_t limit = node->small_disk->state_max;
     assert_in_range(limit, 90 * MIB, 110 * MIB);
 
-    node->snapshot.state = SNAPSHOT_PAUSING;
+    node->snapshot->state = SNAPSHOT_PAUSING;
     read_now(node, 8 * MIB);
-    assert_in_range(node->small_disk.state_max, limit, 110 * MIB);
+    assert_in_range(node->small_disk->state_max, limit, 110 * MIB);
 
     /* Once that attempt has failed too, only a smaller cache can get the log truncated. */
-    node->snapshot.state = SNAPSHOT_IDLE;
+    node->snapshot->state = SNAPSHOT_IDLE;
     read_now(node, 8 * MIB);
-    assert_in_range(node->small_disk.state_max, MIB, 8 * MIB);
+    assert_in_range(node->small_disk->state_max, MIB, 8 * MIB);
     cluster_done(&cluster);
 }
 
@@ -103,7 +106,7 @@ static void a_witness_resumes_its_log_when_space_is_freed_during_a_copy(void **s
     struct kvapp_node *witness = cluster.nodes[2];
     witness->config.is_witness = true;
     run_until(&cluster, is_founded);
-    witness->small_disk.read_space = read_free_size;
+    witness->small_disk->read_space = read_free_size;
     read_now(witness, witness->options.segment_size);
 
     const struct node_callbacks *real = witness->shared.callbacks;
@@ -111,9 +114,9 @@ static void a_witness_resumes_its_log_when_space_is_freed_during_a_copy(void **s
     receiving.is_receiving_snapshot = is_always_receiving;
     witness->shared.callbacks = &receiving;
     read_now(witness, witness->options.segment_size);
-    assert_true(witness->small_disk.pauses_log);
+    assert_true(witness->small_disk->pauses_log);
     read_now(witness, 100 * witness->options.segment_size);
-    assert_false(witness->small_disk.pauses_log);
+    assert_false(witness->small_disk->pauses_log);
     witness->shared.callbacks = real;
     cluster_done(&cluster);
 }

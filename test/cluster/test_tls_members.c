@@ -1,6 +1,9 @@
 /* Which hosts a server accepts while the members change. Each host has its own certificate. */
 #include "../io/certificates.h"
 
+#include "cluster/admin/admin.h"
+#include "cluster/interface/submit.h"
+#include "cluster/known_members.h"
 #include "cluster/node.h"
 #include "server/server.h"
 #include "sim/world/sim.h"

@@ -1,5 +1,7 @@
 /* How long write batches take, across changes of the leader, and what a caller learns of its own
  * write: cluster/writes/write_phases.c. Three whole servers in the simulated world. */
+#include "cluster/interface/submit.h"
+#include "cluster/writes/write_phases.h"
 #include "server_cluster.h"
 
 #include <setjmp.h>
@@ -55,7 +57,7 @@ static int put(struct cluster *cluster, size_t server)
 
 static void expect_batches(const struct kvapp_node *node, uint64_t proposed, uint64_t applied)
 {
-    const struct write_phases *phases = &node->write_phases;
+    const struct write_phases *phases = node->write_phases;
     assert_int_equal(phases->entries->count, proposed);
     assert_int_equal(phases->durations[WRITE_PHASE_QUEUE]->count, proposed);
     assert_int_equal(phases->durations[WRITE_PHASE_REPLICATION]->count, applied);
@@ -89,7 +91,7 @@ static void a_batch_that_a_deposed_leader_proposed_is_forgotten(void **state)
     run_until(&cluster, former_leads);
     assert_int_equal(put(&cluster, leader), 0);
     expect_batches(cluster.chosen, 3, 2);
-    assert_true(cluster.chosen->write_phases.durations[WRITE_PHASE_REPLICATION]->max < SECOND_US);
+    assert_true(cluster.chosen->write_phases->durations[WRITE_PHASE_REPLICATION]->max < SECOND_US);
     cluster_done(&cluster);
 }
 

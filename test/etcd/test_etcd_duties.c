@@ -1,5 +1,6 @@
 /* What a leader does for etcd's keyspace by itself, and what it refuses. */
 #include "../cluster/server_cluster.h"
+#include "cluster/interface/submit.h"
 #include "state/etcd_driver.h"
 
 struct scene {

@@ -73,7 +73,8 @@ def node_parts_keep_their_fields(tree: Tree) -> list[str]:
     wrong = []
     for path, code in files.items():
         foreign = [(kind, name) for kind, name in parts
-                   if owners.get(kind, "") not in ("", directory_of(path)) and path != NODE]
+                   if owners.get(kind, "") not in ("", directory_of(path))
+                   and not path.startswith("src/cluster/node.")]
         for kind, name in foreign:
             pointers = set(re.findall(r"struct %s \*(\w+)" % kind, code))
             uses = [r"\bnode(?:_of\(\w+\))?->%s(?:\.|->)\w+" % name]

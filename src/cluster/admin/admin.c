@@ -13,9 +13,18 @@
  */
 #include "cluster/admin/admin.h"
 
+#include "cluster/founding.h"
 #include "cluster/health/health.h"
+#include "cluster/inputs/inputs.h"
+#include "cluster/interface/submit.h"
+#include "cluster/known_members.h"
+#include "cluster/members/leadership_transfer.h"
 #include "cluster/members/membership_plan.h"
+#include "cluster/members/other_cluster.h"
 #include "cluster/node.h"
+#include "cluster/quarantine/quarantine.h"
+#include "cluster/snapshots/snapshots.h"
+#include "cluster/snapshots/undo_log.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -311,7 +320,7 @@ static void follow_transfer(struct kvapp_node *node, struct admin_wait *wait)
 static void take_snapshot(struct kvapp_node *node, struct admin_wait *wait)
 {
     if (wait->request.force) {
-        undo_log_drop(&node->undo_log, storage_snapshot_newest(node->core.storage));
+        undo_log_drop(node->undo_log, storage_snapshot_newest(node->core.storage));
     }
     begin(&node->core, wait, ADMIN_SNAPPING, snapshot_ask(node));
 }
@@ -329,7 +338,7 @@ static void follow_snapshot(struct kvapp_node *node, struct admin_wait *wait)
 void admin_snapshot_failed(struct kvapp_node *node, int err, const char *sentence)
 {
     for (size_t i = 0; i < ADMIN_WAITING_MAX; i++) {
-        struct admin_wait *wait = &node->admin.waits[i];
+        struct admin_wait *wait = &node->admin->waits[i];
         if (wait->state == ADMIN_SNAPPING) {
             answer(node, wait, err, sentence, NULL);
         }
@@ -342,7 +351,7 @@ static void follow_void(struct kvapp_node *node, struct admin_wait *wait)
 {
     struct admin_response response = {.request_id = wait->from.id,
                                       .id = node->config.id,
-                                      .index = quarantine_held_index(&node->quarantine),
+                                      .index = quarantine_held_index(node->quarantine),
                                       .leader = node->core.leader};
     struct buf text = {0};
     if (node->core.role != RAFT_LEADER) {
@@ -365,8 +374,8 @@ void admin_submit(struct kvapp_node *node, const struct request *request,
     struct admin_wait taken = {.state = ADMIN_ASKED, .from = *request, .request = *asked};
     taken.from.deadline_ms = shared_now_ms(&node->shared) + REQUEST_TIMEOUT_MS;
     for (size_t i = 0; i < ADMIN_WAITING_MAX; i++) {
-        if (node->admin.waits[i].state == ADMIN_NONE) {
-            node->admin.waits[i] = taken;
+        if (node->admin->waits[i].state == ADMIN_NONE) {
+            node->admin->waits[i] = taken;
             return;
         }
     }
@@ -410,9 +419,9 @@ static void execute(struct kvapp_node *node, struct admin_wait *wait)
 
 void admin_step(struct kvapp_node *node)
 {
-    quarantine_stop_forcing(&node->quarantine);
+    quarantine_stop_forcing(node->quarantine);
     for (size_t i = 0; i < ADMIN_WAITING_MAX; i++) {
-        struct admin_wait *wait = &node->admin.waits[i];
+        struct admin_wait *wait = &node->admin->waits[i];
         if (wait->state == ADMIN_ASKED) {
             execute(node, wait);
         }
@@ -431,7 +440,7 @@ void admin_step(struct kvapp_node *node)
 bool admin_is_drained(const struct kvapp_node *node)
 {
     for (size_t i = 0; i < ADMIN_WAITING_MAX; i++) {
-        if (node->admin.waits[i].state != ADMIN_NONE) {
+        if (node->admin->waits[i].state != ADMIN_NONE) {
             return false;
         }
     }
@@ -441,7 +450,7 @@ bool admin_is_drained(const struct kvapp_node *node)
 void admin_stop(struct kvapp_node *node)
 {
     for (size_t i = 0; i < ADMIN_WAITING_MAX; i++) {
-        struct admin_wait *wait = &node->admin.waits[i];
+        struct admin_wait *wait = &node->admin->waits[i];
         if (wait->state != ADMIN_NONE) {
             answer(node, wait, KV_ERR_STOPPED, "this server is shutting down", NULL);
         }
@@ -474,7 +483,7 @@ static bool has_log(const struct kvapp_node *node)
 struct found_response submit_found(struct kvapp_node *node, uint64_t cluster_id,
                                    const char *refusal)
 {
-    struct founding *founding = &node->founding;
+    struct founding *founding = node->founding;
     struct found_response response = {.state = FOUND_REFUSED};
     const bool has_raft = node->core.raft != NULL;
     if (has_raft && other_cluster_refuses_clients(node)) {

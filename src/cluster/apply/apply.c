@@ -4,12 +4,21 @@
  * chunk takes many turns, so that the server can reply to peers and clients meanwhile. A single
  * expensive entry may also take several turns: state_machine.h.
  */
-#include "cluster/node.h"
+#include "cluster/apply/apply.h"
 
 #include "base/rules_lease.h"
 #include "cluster/apply/script_results.h"
 #include "cluster/feature.h"
 #include "cluster/memory/ceiling.h"
+#include "cluster/node.h"
+#include "cluster/propose/propose.h"
+#include "cluster/propose/user_changes.h"
+#include "cluster/quarantine/quarantine.h"
+#include "cluster/reads/reads.h"
+#include "cluster/snapshots/snapshots.h"
+#include "cluster/waits/waits.h"
+#include "cluster/writes/pending_writes.h"
+#include "cluster/writes/write_queue.h"
 #include "store/commands/internal_call.h"
 #include "store/encoding/command_iterator.h"
 #include "store/executor/executor.h"
@@ -47,7 +56,7 @@ static void prefetch(struct kvapp_node *node)
         commands[count++] = first_command(encoded);
     }
     CHECK(count > 0);
-    node->apply.prefetched_index = first + kv_prefetch(node_kv(node), commands, count) - 1;
+    node->apply->prefetched_index = first + kv_prefetch(node_kv(node), commands, count) - 1;
 }
 
 static void drop_piece(struct apply *apply)
@@ -70,20 +79,20 @@ static void skip_applied(struct apply *apply, size_t size)
 /* Begins with the first of the encoded entries. Returns false if it has paused. */
 static bool begin_entry(struct kvapp_node *node, struct slice encoded, struct reply *ret_reply)
 {
-    struct entry *entry = &node->apply.entry;
-    CHECK(entry_decode(encoded, entry, &node->apply.entry_size) == 0);
+    struct entry *entry = &node->apply->entry;
+    CHECK(entry_decode(encoded, entry, &node->apply->entry_size) == 0);
     CHECK(entry->index == kv_applied_index(node_kv(node)) + 1);
     CHECK(entry->index <= node->core.commit_index);
     if (entry->kind == ENTRY_MEMBERSHIP) {
         quarantine_note_membership(node, entry->index);
     }
-    node->apply.is_void = node->core.decisions->count > 0 && quarantine_skips(node, entry);
+    node->apply->is_void = node->core.decisions->count > 0 && quarantine_skips(node, entry);
     const struct slice command =
-        node->apply.is_void ? slice_of(NULL, 0) : entry_command(entry->kind, entry->payload);
+        node->apply->is_void ? slice_of(NULL, 0) : entry_command(entry->kind, entry->payload);
     if (state_machine_apply(&node->machine, entry->index, entry->time_ms, command, ret_reply)) {
         return true;
     }
-    if (node->apply.piece.size == 0) {
+    if (node->apply->piece.size == 0) {
         storage_hold(node->core.storage, entry->index);
     }
     return false;
@@ -92,13 +101,13 @@ static bool begin_entry(struct kvapp_node *node, struct slice encoded, struct re
 bool apply_has_client(struct loans *loans)
 {
     const struct kvapp_node *node = CONTAINER_OF(loans, struct kvapp_node, machine.loans);
-    const struct entry *entry = &node->apply.entry;
+    const struct entry *entry = &node->apply->entry;
     if (entry_inner_kind(entry->kind, entry->payload) == ENTRY_FORWARDED) {
         return node->shared.callbacks->has_forwarded(node,
                                                      entry_forwarded(entry->kind, entry->payload));
     }
-    return !pending_writes_empty(&node->pending_writes) ||
-           !orphaned_writes_none(&node->orphaned_writes);
+    return !pending_writes_empty(node->pending_writes) ||
+           !orphaned_writes_none(node->orphaned_writes);
 }
 
 static bool must_begin_turn(struct slice command)
@@ -111,8 +120,8 @@ static bool must_begin_turn(struct slice command)
 
 void observe_entries(struct kvapp_node *node, const struct observer *observer)
 {
-    CHECK(node->apply.observer_count < OBSERVERS_MAX);
-    node->apply.observers[node->apply.observer_count++] = *observer;
+    CHECK(node->apply->observer_count < OBSERVERS_MAX);
+    node->apply->observers[node->apply->observer_count++] = *observer;
 }
 
 void observe_written_keys(struct kvapp_node *node, bool are_listed)
@@ -131,8 +140,8 @@ void observe_effects(struct kvapp_node *node, size_t limit)
 static void tell_observers(struct kvapp_node *node, const struct applied_entry *applied,
                            bool has_replied)
 {
-    for (size_t i = 0; i < node->apply.observer_count; i++) {
-        const struct observer *observer = &node->apply.observers[i];
+    for (size_t i = 0; i < node->apply->observer_count; i++) {
+        const struct observer *observer = &node->apply->observers[i];
         observer_function *function = has_replied ? observer->after_reply : observer->before_reply;
         if (function != NULL) {
             function(node, applied);
@@ -145,8 +154,8 @@ static const struct caller *reply_to_writer(struct kvapp_node *node, const struc
                                             const struct reply *reply)
 {
     struct request request;
-    const bool is_client = pending_writes_take(&node->pending_writes, entry->index, &request);
-    const bool has_orphans = !orphaned_writes_none(&node->orphaned_writes);
+    const bool is_client = pending_writes_take(node->pending_writes, entry->index, &request);
+    const bool has_orphans = !orphaned_writes_none(node->orphaned_writes);
     if (has_orphans) {
         orphaned_writes_applied(node, entry, reply);
     }
@@ -164,7 +173,7 @@ static const struct caller *reply_to_writer(struct kvapp_node *node, const struc
     }
     node->core.applied_term = entry->term;
     if (is_client && changes_users) {
-        held_replies_hold(user_changes_held(&node->user_changes), entry->index, &request, reply,
+        held_replies_hold(user_changes_held(node->user_changes), entry->index, &request, reply,
                           rules_lease_ms(node->config.timing.heartbeat_ms));
     } else if (is_client && !held_replies_add(node, served_for, &request, reply)) {
         request_finish(&request, &(struct result){.reply = *reply});
@@ -174,7 +183,7 @@ static const struct caller *reply_to_writer(struct kvapp_node *node, const struc
 
 static void end_entry(struct kvapp_node *node, struct reply reply)
 {
-    const struct entry entry = node->apply.entry;
+    const struct entry entry = node->apply->entry;
     struct kv *kv = node_kv(node);
     struct applied_entry applied = {
         .index = entry.index,
@@ -183,13 +192,13 @@ static void end_entry(struct kvapp_node *node, struct reply reply)
         .written = kv_journal_take(kv, JOURNAL_TRACKING),
         .effects = kv_store(kv)->effects,
         .is_own = node->core.role == RAFT_LEADER && entry.term == raft_term(node->core.raft),
-        .is_replayed = replay_was_applied(&node->replay, entry.index),
-        .is_old = replay_is_old(&node->replay, &entry),
+        .is_replayed = replay_was_applied(node->replay, entry.index),
+        .is_old = replay_is_old(node->replay, &entry),
     };
     if (reply.status != 0 && reply_lacks_memory(&reply)) {
         memory_refresh(&node->memory);
     }
-    if (node->apply.is_void) {
+    if (node->apply->is_void) {
         reply.status = KV_ERR_BUSY; /* The command had no effect, so it may be sent again. */
     } else {
         applied.command = entry_command(entry.kind, entry.payload);
@@ -200,18 +209,18 @@ static void end_entry(struct kvapp_node *node, struct reply reply)
         reads_announce_commit(node, entry.index); /* Clients of followers may wait. */
     }
     if (applied.messages.size > 0) {
-        held_replies_release_scripts(waits_queue(&node->waits));
+        held_replies_release_scripts(waits_queue(node->waits));
         node->shared.callbacks->release_scripts(node);
     }
     tell_observers(node, &applied, false);
     applied.writer = reply_to_writer(node, &entry, &reply);
     tell_observers(node, &applied, true);
     /* Blocked clients may get what was written. Scripts wait until everything is applied. */
-    node->shared.more_work |= waits_follow_writes(&node->waits) ||
-                              write_queue_scripts_size(&node->queue) > 0 ||
-                              propose_awaits_apply(&node->proposer);
-    snapshot_count_entry(&node->snapshot, node->apply.entry_size);
-    skip_applied(&node->apply, node->apply.entry_size);
+    node->shared.more_work |= waits_follow_writes(node->waits) ||
+                              write_queue_scripts_size(node->queue) > 0 ||
+                              propose_awaits_apply(node->proposer);
+    snapshot_count_entry(node->snapshot, node->apply->entry_size);
+    skip_applied(node->apply, node->apply->entry_size);
 }
 
 /* ---- the next entries ---- */
@@ -219,8 +228,8 @@ static void end_entry(struct kvapp_node *node, struct reply reply)
 static void on_read(struct storage_read *read, int err, struct slice entries, uint64_t count,
                     const char *sentence)
 {
-    struct kvapp_node *node = CONTAINER_OF(read, struct kvapp_node, apply.read);
-    node->apply.is_reading = false;
+    struct kvapp_node *node = CONTAINER_OF(read, struct apply, read)->node;
+    node->apply->is_reading = false;
     if (node->shared.state != NODE_SERVING && node->shared.state != NODE_DRAINING) {
         return;
     }
@@ -232,7 +241,7 @@ static void on_read(struct storage_read *read, int err, struct slice entries, ui
         return;
     }
     (void)count;
-    buf_append_slice(&node->apply.piece, entries);
+    buf_append_slice(&node->apply->piece, entries);
     node->shared.more_work = true;
 }
 
@@ -240,7 +249,7 @@ static void on_read(struct storage_read *read, int err, struct slice entries, ui
  * the entry is being read from the disk. */
 static bool next_entry(struct kvapp_node *node, struct slice *ret_encoded)
 {
-    struct apply *apply = &node->apply;
+    struct apply *apply = node->apply;
     const uint64_t index = kv_applied_index(node_kv(node)) + 1;
     if (apply->piece.size > 0) {
         *ret_encoded =
@@ -275,7 +284,7 @@ static int entries_max(const struct kvapp_node *node)
     if (node->config.timing.paced) {
         return INT_MAX;
     }
-    return node->apply.has_more ? MORE_ENTRIES : FIRST_ENTRIES;
+    return node->apply->has_more ? MORE_ENTRIES : FIRST_ENTRIES;
 }
 
 /* Goes on with the entry that has paused, if there is one. Returns false if it pauses again. */
@@ -306,24 +315,24 @@ static uint64_t count_changes(const struct entry *entry)
  * server has kept. */
 static bool adopt_entries(struct kvapp_node *node)
 {
-    struct script_results *results = &node->script_results;
+    struct script_results *results = node->script_results;
     struct kv *kv = node_kv(node);
     const uint64_t first = kv_applied_index(kv) + 1;
     if (results->queue.size == 0 ||
-        !script_results_adopt(node, results, node->apply.piece.size == 0)) {
+        !script_results_adopt(node, results, node->apply->piece.size == 0)) {
         return false;
     }
     state_machine_count_keys(&node->machine, true);
     kv_store(kv)->map.counts = (struct map_counts){0};
-    node->apply.is_void = false;
+    node->apply->is_void = false;
     const uint64_t last = kv_applied_index(kv);
     for (uint64_t index = first; index <= last; index++) {
         struct slice encoded;
         CHECK(storage_get(node->core.storage, index, &encoded) == 0);
-        CHECK(entry_decode(encoded, &node->apply.entry, &node->apply.entry_size) == 0);
+        CHECK(entry_decode(encoded, &node->apply->entry, &node->apply->entry_size) == 0);
         kv_report_adopted(kv);
         end_entry(node, (struct reply){.revision = kv_reported_revision(kv),
-                                       .count = count_changes(&node->apply.entry)});
+                                       .count = count_changes(&node->apply->entry)});
     }
     return true;
 }
@@ -336,12 +345,12 @@ static bool is_held_by_query(const struct state_machine *machine)
 
 void apply_committed(struct kvapp_node *node)
 {
-    if (node->apply.is_reading || snapshot_is_loading(&node->load) ||
+    if (node->apply->is_reading || snapshot_is_loading(node->load) ||
         is_held_by_query(&node->machine) || !go_on(node)) {
         return;
     }
     if (kv_applied_index(node_kv(node)) < raft_base_index(node->core.raft)) {
-        drop_piece(&node->apply);
+        drop_piece(node->apply);
         snapshot_load_again(node, on_loaded);
         return;
     }
@@ -352,7 +361,7 @@ void apply_committed(struct kvapp_node *node)
     const bool are_own =
         node->core.role == RAFT_LEADER && node->core.applied_term == node->core.leader_term;
     size_t bytes = 0;
-    node->apply.has_more = false;
+    node->apply->has_more = false;
     for (int n = 0;
          n < count && bytes < READ_BYTES && !state_machine_has_worked_enough(&node->machine); n++) {
         struct slice encoded;
@@ -360,7 +369,7 @@ void apply_committed(struct kvapp_node *node)
         state_digest_compare(node);
         if (kv_applied_index(node_kv(node)) >= node->core.commit_index ||
             (memory_had_large_reply(&node->memory) && memory_holds_writes(&node->memory)) ||
-            (quarantine_is_active(&node->quarantine) && !quarantine_admits(node))) {
+            (quarantine_is_active(node->quarantine) && !quarantine_admits(node))) {
             return;
         }
         if (adopt_entries(node)) {
@@ -379,8 +388,8 @@ void apply_committed(struct kvapp_node *node)
             return;
         }
         end_entry(node, reply);
-        bytes += node->apply.entry_size;
+        bytes += node->apply->entry_size;
     }
-    node->apply.has_more = kv_applied_index(node_kv(node)) < node->core.commit_index;
-    node->shared.more_work = node->shared.more_work || node->apply.has_more;
+    node->apply->has_more = kv_applied_index(node_kv(node)) < node->core.commit_index;
+    node->shared.more_work = node->shared.more_work || node->apply->has_more;
 }

@@ -10,6 +10,7 @@ struct kvapp_node;
 struct loans;
 
 struct apply {
+    struct kvapp_node *node;
     struct storage_read read;
     bool is_reading;
     struct buf piece;          /* entries that were read from the disk and are applied next */

@@ -2,6 +2,8 @@
 
 #include "base/amounts.h"
 #include "cluster/node.h"
+#include "cluster/quarantine/quarantine.h"
+#include "cluster/waits/waits.h"
 #include "store/commands/store.h"
 
 struct staged_result {
@@ -45,7 +47,7 @@ bool script_results_are_waited_for(const struct kvapp_node *node, struct slice w
     for (struct reader keys = reader_of(written); keys.left > 0;) {
         const uint8_t database = reader_u8(&keys);
         const struct slice key = reader_sized(&keys);
-        if (database == WRITTEN_ALL || waits_have_key(&node->waits, database, key)) {
+        if (database == WRITTEN_ALL || waits_have_key(node->waits, database, key)) {
             return true;
         }
     }
@@ -58,7 +60,7 @@ static bool may_adopt(struct kvapp_node *node, const struct staged_result *stage
     /* In another term, the log may have other entries. A blocked client must be served before the
      * reply to the entry that woke it, and only executing the entries tells which one that is. */
     return staged->term == raft_term(node->core.raft) && staged->last <= node->core.commit_index &&
-           !quarantine_is_active(&node->quarantine) &&
+           !quarantine_is_active(node->quarantine) &&
            storage_get(node->core.storage, staged->first, &encoded) == 0 &&
            !script_results_are_waited_for(node,
                                           fork_result_records(staged->result, JOURNAL_ELEMENTS));

@@ -32,7 +32,13 @@
 #include "cluster/disk/disk_full.h"
 
 #include "base/mutation.h"
+#include "cluster/disk/small_disk.h"
+#include "cluster/known_members.h"
+#include "cluster/members/leadership_transfer.h"
+#include "cluster/memory/refusal.h"
 #include "cluster/node.h"
+#include "cluster/snapshots/snapshots.h"
+#include "cluster/witness/witness.h"
 #include "store/executor/executor.h"
 #include "store/records/backups.h"
 
@@ -66,7 +72,7 @@ static uint64_t reserve_of(const struct kvapp_node *node)
  * entries that a slow disk has not synced yet would use up the memory. */
 static bool must_pause(const struct kvapp_node *node)
 {
-    if (node->small_disk.pauses_log) {
+    if (node->small_disk->pauses_log) {
         return true;
     }
     if (memory_is_far_from_pressure(&node->memory) && !node->config.is_witness) {
@@ -82,7 +88,7 @@ static bool must_pause(const struct kvapp_node *node)
 
 static void measure(struct kvapp_node *node)
 {
-    struct disk_full *full = &node->disk_full;
+    struct disk_full *full = node->disk_full;
     const bool is_full = storage_is_full(node->core.storage) || full->is_full;
     /* When space is freed, a witness's log must not take it before the snapshot arrives. */
     full->is_paused = (!is_full || node->config.is_witness) && must_pause(node);
@@ -106,16 +112,16 @@ void disk_full_staged(struct disk_full *full, size_t size)
 
 uint64_t disk_full_expiry_us(const struct kvapp_node *node)
 {
-    if (!node->disk_full.is_full) {
+    if (!node->disk_full->is_full) {
         return 0;
     }
     return storage_room(node->core.storage) < reserve_of(node) / 2 ? UINT64_MAX
-                                                                   : node->disk_full.expiry_us;
+                                                                   : node->disk_full->expiry_us;
 }
 
 void disk_full_note_expiry(struct kvapp_node *node)
 {
-    node->disk_full.expiry_us = io_now_us(node->io) + EXPIRY_PAUSE_US;
+    node->disk_full->expiry_us = io_now_us(node->io) + EXPIRY_PAUSE_US;
 }
 
 bool disk_full_ignores(struct kvapp_node *node, size_t size)
@@ -123,18 +129,18 @@ bool disk_full_ignores(struct kvapp_node *node, size_t size)
     const uint64_t reserve = size <= SMALL_ENTRY ? reserve_of(node) / 2 : reserve_of(node);
     if (size > 0 && storage_snapshot_is_missing(node->core.storage) &&
         !MUTATION(log_without_snapshot)) {
-        node->disk_full.has_ignored_entries = true;
+        node->disk_full->has_ignored_entries = true;
         return true;
     }
-    if ((node->disk_full.is_paused && size > SMALL_ENTRY) ||
+    if ((node->disk_full->is_paused && size > SMALL_ENTRY) ||
         (size > 0 && discard_stands_aside(node))) {
         return true;
     }
-    if (!node->disk_full.is_full || size == 0 ||
+    if (!node->disk_full->is_full || size == 0 ||
         storage_room(node->core.storage) >= size + reserve) {
         return false;
     }
-    node->disk_full.has_ignored_entries = true;
+    node->disk_full->has_ignored_entries = true;
     return true;
 }
 
@@ -155,7 +161,7 @@ enum peer_disk disk_full_of_member(const struct kvapp_node *node, uint64_t id)
             return report->disk;
         }
     }
-    return id == node->config.id ? disk_full_report(&node->disk_full) : PEER_DISK_HAS_SPACE;
+    return id == node->config.id ? disk_full_report(node->disk_full) : PEER_DISK_HAS_SPACE;
 }
 
 static bool is_away(const struct kvapp_node *node, uint64_t id)
@@ -173,10 +179,10 @@ static bool awaits_recovery(struct kvapp_node *node)
         if (membership->members[i].voter &&
             shared_find_peer(&node->shared, membership->members[i].id, &peer) &&
             peer.is_connected && peer.has_transfer) {
-            node->disk_full.recovery_us = now_us + RECOVERY_US;
+            node->disk_full->recovery_us = now_us + RECOVERY_US;
         }
     }
-    return now_us < node->disk_full.recovery_us;
+    return now_us < node->disk_full->recovery_us;
 }
 
 /* Returns the best state that the disks of a connected majority have. */
@@ -213,7 +219,7 @@ static enum peer_disk look_at_quorum(struct kvapp_node *node)
 
 static void transfer(struct kvapp_node *node)
 {
-    struct disk_full *full = &node->disk_full;
+    struct disk_full *full = node->disk_full;
     full->transfer_us = io_now_us(node->io) + full->pause_us;
     full->pause_us = 2 * full->pause_us < PAUSE_MAX_US ? 2 * full->pause_us : PAUSE_MAX_US;
     /* If there is no other voter, this server continues to lead. */
@@ -228,25 +234,25 @@ void disk_full_step(struct kvapp_node *node)
     const bool is_full =
         storage_is_full(node->core.storage) || storage_snapshot_is_missing(node->core.storage) ||
         discard_awaits_room(node) ||
-        (node->disk_full.is_full && now_us - node->disk_full.since_us < FULL_MIN_US);
+        (node->disk_full->is_full && now_us - node->disk_full->since_us < FULL_MIN_US);
     measure(node);
-    if (is_full && !node->disk_full.is_full) {
-        node->disk_full.since_us = now_us;
-        node->disk_full.pause_us = PAUSE_MIN_US;
+    if (is_full && !node->disk_full->is_full) {
+        node->disk_full->since_us = now_us;
+        node->disk_full->pause_us = PAUSE_MIN_US;
         TRACE(&node->trace, TRACE_WARN,
               "the disk is full, so the next log segment or snapshot cannot be stored: if this "
               "server is the leader, it transfers leadership or refuses writes. Free some disk "
               "space; the server then resumes automatically");
-        snapshot_retry_now(&node->snapshot);
-    } else if (!is_full && node->disk_full.is_full) {
+        snapshot_retry_now(node->snapshot);
+    } else if (!is_full && node->disk_full->is_full) {
         TRACE(&node->trace, TRACE_INFO, "disk space is available again");
     }
-    node->disk_full.is_full = is_full;
-    node->disk_full.has_ignored_entries = node->disk_full.has_ignored_entries && is_full;
-    node->disk_full.quorum =
+    node->disk_full->is_full = is_full;
+    node->disk_full->has_ignored_entries = node->disk_full->has_ignored_entries && is_full;
+    node->disk_full->quorum =
         node->core.role == RAFT_LEADER ? look_at_quorum(node) : PEER_DISK_HAS_SPACE;
-    if (is_full && node_leads(node) && disk_full_has_room(&node->disk_full, 0) &&
-        now_us >= node->disk_full.transfer_us) {
+    if (is_full && node_leads(node) && disk_full_has_room(node->disk_full, 0) &&
+        now_us >= node->disk_full->transfer_us) {
         transfer(node);
     }
 }
@@ -271,7 +277,7 @@ void disk_full_refuse(struct disk_full *full, const struct request *request)
 
 static bool lacks_disk_space(const struct kvapp_node *node)
 {
-    return disk_full_is_short(&node->disk_full) && raft_transfer_target(node->core.raft) == 0;
+    return disk_full_is_short(node->disk_full) && raft_transfer_target(node->core.raft) == 0;
 }
 
 bool disk_full_is_reached(const struct kvapp_node *node)
@@ -291,8 +297,8 @@ bool disk_full_rejects(struct kvapp_node *node, const struct request *request, s
     if (!is_full && !memory_is_full(&node->memory)) {
         return false;
     }
-    if (is_full && takes_nothing(&node->disk_full, bytes.size)) {
-        disk_full_refuse(&node->disk_full, request);
+    if (is_full && takes_nothing(node->disk_full, bytes.size)) {
+        disk_full_refuse(node->disk_full, request);
         return true;
     }
     /* The room that is left in the log is for deletes, and notes of backups would use it up. */
@@ -308,7 +314,7 @@ bool disk_full_rejects(struct kvapp_node *node, const struct request *request, s
     }
     request_fail(
         request, KV_ERR_FULL,
-        !node->disk_full.is_full
+        !node->disk_full->is_full
             ? "the disks of a majority are full or their servers are down: writes are refused "
               "until space is freed; reads and deletes still work"
             : "the leader's disk is full: writes are refused until "

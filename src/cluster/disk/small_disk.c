@@ -2,7 +2,10 @@
 
 #include "base/amounts.h"
 #include "base/number.h"
+#include "cluster/disk/disk_full.h"
 #include "cluster/node.h"
+#include "cluster/snapshots/snapshots.h"
+#include "cluster/witness/witness.h"
 #include "io/share.h"
 
 enum {
@@ -22,14 +25,14 @@ enum {
 
 bool small_disk_read(const struct kvapp_node *node, uint64_t *ret_free)
 {
-    return node->small_disk.read_space != NULL && node->small_disk.read_space(node, ret_free);
+    return node->small_disk->read_space != NULL && node->small_disk->read_space(node, ret_free);
 }
 
 /* Snapshots are compressed, so the newest one and the changes since may be far smaller than the
  * state. A cache's limit assumes no compression. */
 uint64_t small_disk_snapshot_size(const struct kvapp_node *node)
 {
-    const struct small_disk *disk = &node->small_disk;
+    const struct small_disk *disk = node->small_disk;
     const uint64_t state = node_state_size(node);
     if (memory_is_cache(&node->memory) || disk->newest_index == 0) {
         return state;
@@ -45,7 +48,7 @@ uint64_t small_disk_needed(const struct kvapp_node *node)
 
 static uint64_t own_files_size(const struct kvapp_node *node, const struct storage_stats *stats)
 {
-    const struct small_disk *disk = &node->small_disk;
+    const struct small_disk *disk = node->small_disk;
     return stats->segment_count * node->options.segment_size + disk->newest_size +
            disk->older_size + storage_snapshot_kept_size(node->core.storage);
 }
@@ -60,7 +63,7 @@ uint64_t small_disk_read_capacity(const struct kvapp_node *node)
 
 static void note_snapshots(struct kvapp_node *node)
 {
-    struct small_disk *disk = &node->small_disk;
+    struct small_disk *disk = node->small_disk;
     const struct storage *storage = node->core.storage;
     const uint64_t size = storage_snapshot_newest_size(storage);
     if (disk->newest_index != storage_snapshot_newest(storage)) {
@@ -78,7 +81,7 @@ static void note_snapshots(struct kvapp_node *node)
 
 static void warn(struct kvapp_node *node)
 {
-    struct small_disk *disk = &node->small_disk;
+    struct small_disk *disk = node->small_disk;
     const struct peer_memory *memory = memory_own_report(&node->memory);
     const uint64_t state = node_state_size(node);
     /* A machine's whole memory is no size that an operator has chosen for the cache. */
@@ -104,12 +107,12 @@ static void warn(struct kvapp_node *node)
 static bool has_unfinished_snapshot(const struct kvapp_node *node)
 {
     return node->config.is_witness ? node->shared.callbacks->is_receiving_snapshot(node)
-                                   : !snapshot_is_idle(&node->snapshot);
+                                   : !snapshot_is_idle(node->snapshot);
 }
 
 static void find_state_max(struct kvapp_node *node, const struct storage_stats *stats)
 {
-    struct small_disk *disk = &node->small_disk;
+    struct small_disk *disk = node->small_disk;
     const uint64_t now_us = io_now_us(node->io);
     const uint64_t segment = node->options.segment_size;
     const uint64_t capacity = disk->free + own_files_size(node, stats);
@@ -119,7 +122,7 @@ static void find_state_max(struct kvapp_node *node, const struct storage_stats *
     }
     uint64_t most = minus(disk->capacity, SPARE_SEGMENTS * segment) / STATE_PARTS;
     /* The log has filled the disk already: only a snapshot that fits the rest can truncate it. */
-    if (node->disk_full.is_full && snapshot_has_failed(&node->snapshot) &&
+    if (node->disk_full->is_full && snapshot_has_failed(node->snapshot) &&
         disk->free >= 2 * STATE_MIN) {
         most = least(most, disk->free / 4 * 3);
     }
@@ -135,7 +138,7 @@ static void find_state_max(struct kvapp_node *node, const struct storage_stats *
 
 static void note_space(struct kvapp_node *node, const struct storage_stats *stats, uint64_t free)
 {
-    struct small_disk *disk = &node->small_disk;
+    struct small_disk *disk = node->small_disk;
     disk->free = free;
     disk->is_known = true;
     disk->log_size = storage_log_size(node->core.storage, disk->newest_index + 1);
@@ -149,7 +152,7 @@ static void note_space(struct kvapp_node *node, const struct storage_stats *stat
 
 static void read_space(struct kvapp_node *node, const struct storage_stats *stats)
 {
-    struct small_disk *disk = &node->small_disk;
+    struct small_disk *disk = node->small_disk;
     uint64_t free = 0;
     disk->read_us = io_now_us(node->io) + INTERVAL_US;
     disk->read_written = stats->bytes;
@@ -162,7 +165,7 @@ static void read_space(struct kvapp_node *node, const struct storage_stats *stat
  * if it shows more space than before. Evictions and the log's pause can then end early. */
 static void look_for_freed_space(struct kvapp_node *node, const struct storage_stats *stats)
 {
-    struct small_disk *disk = &node->small_disk;
+    struct small_disk *disk = node->small_disk;
     uint64_t free = 0;
     if (io_now_us(node->io) < disk->read_us || !disk->is_known) {
         return;
@@ -184,13 +187,13 @@ static bool may_fit(const struct kvapp_node *node, uint64_t size, uint64_t room)
     if (!node->config.is_witness) {
         return size <= room;
     }
-    return !discard_awaits_room(node) || snapshot_discard_of(&node->snapshot)->offer_size <= room;
+    return !discard_awaits_room(node) || snapshot_discard_of(node->snapshot)->offer_size <= room;
 }
 
 /* Decides whether the next snapshot must start now, and whether it deletes the older one first. */
 static void plan_snapshot(struct kvapp_node *node, const struct storage_stats *stats)
 {
-    struct small_disk *disk = &node->small_disk;
+    struct small_disk *disk = node->small_disk;
     const uint64_t segment = node->options.segment_size;
     note_snapshots(node);
     if ((io_now_us(node->io) >= disk->read_us ||
@@ -218,7 +221,7 @@ static void plan_snapshot(struct kvapp_node *node, const struct storage_stats *s
  * for a slow disk count too, because a pause does not hold them back. */
 static uint64_t log_headroom(const struct kvapp_node *node, const struct storage_stats *stats)
 {
-    const struct small_disk *disk = &node->small_disk;
+    const struct small_disk *disk = node->small_disk;
     /* Large entries leave the ends of segments unused. */
     const uint64_t filled =
         minus(stats->segment_count, disk->segments) * node->options.segment_size;
@@ -238,7 +241,7 @@ static uint64_t log_headroom(const struct kvapp_node *node, const struct storage
  * its headroom gradually. Returns the part that is still withheld. */
 static uint64_t withheld_for_copy(struct kvapp_node *node, uint64_t headroom)
 {
-    struct small_disk *disk = &node->small_disk;
+    struct small_disk *disk = node->small_disk;
     if (disk->copy_us == 0) {
         disk->copy_us = io_now_us(node->io);
         disk->copy_reserve = headroom / 4 * 3;
@@ -251,7 +254,7 @@ static uint64_t withheld_for_copy(struct kvapp_node *node, uint64_t headroom)
 
 void small_disk_step(struct kvapp_node *node)
 {
-    struct small_disk *disk = &node->small_disk;
+    struct small_disk *disk = node->small_disk;
     if (disk->read_space == NULL) {
         return;
     }
@@ -279,5 +282,5 @@ void small_disk_step(struct kvapp_node *node)
 
 bool small_disk_lacks_space(const struct kvapp_node *node)
 {
-    return storage_is_full(node->core.storage) || node->small_disk.is_short;
+    return storage_is_full(node->core.storage) || node->small_disk->is_short;
 }

@@ -16,9 +16,11 @@
 
 #include "base/hash.h"
 #include "base/number.h"
+#include "cluster/cluster_clock.h"
 #include "cluster/feature.h"
 #include "cluster/health/health.h"
 #include "cluster/health/problems.h"
+#include "cluster/known_members.h"
 #include "cluster/node.h"
 #include "cluster/protections/differences.h"
 
@@ -86,7 +88,7 @@ static void warn_leaderless(struct kvapp_node *node, uint64_t seconds)
 
 static void watch_leader(struct kvapp_node *node, uint64_t now_ms)
 {
-    struct alarm *alarm = &node->alarms.leaderless;
+    struct alarm *alarm = &node->alarms->leaderless;
     const bool is_member = node_member(&node->core, node->config.id) != NULL;
     if (node->core.leader == 0 && is_member) {
         if (alarm->since_ms != node->core.leaderless_ms) {
@@ -119,7 +121,7 @@ static void watch_members(struct kvapp_node *node, uint64_t now_ms)
     const struct raft_membership *membership = newest_members(node);
     for (size_t i = 0; i < membership->count; i++) {
         const struct raft_member *member = &membership->members[i];
-        struct alarm *alarm = &node->alarms.silent[i];
+        struct alarm *alarm = &node->alarms->silent[i];
         bool well = node->core.role != RAFT_LEADER || member->id == node->config.id ||
                     member_takes_part(&node->shared, member->id);
         if (!well && alarm->id != member->id) {
@@ -143,7 +145,7 @@ static void watch_members(struct kvapp_node *node, uint64_t now_ms)
 
 static void watch_audit(struct kvapp_node *node, uint64_t now_ms)
 {
-    struct alarms *alarms = &node->alarms;
+    struct alarms *alarms = node->alarms;
     struct kvapp_unwritten unwritten;
     const bool waits = health_audit_waits(&node->options, &unwritten);
     if (waits && alarms->audit.since_ms == 0) {
@@ -173,9 +175,9 @@ static void watch_audit(struct kvapp_node *node, uint64_t now_ms)
 
 static void watch_clock(struct kvapp_node *node, uint64_t now_ms)
 {
-    const uint64_t ahead_ms = node->clock.ahead_us / 1000;
+    const uint64_t ahead_ms = node->clock->ahead_us / 1000;
     if (node->core.role != RAFT_LEADER || ahead_ms < CLOCK_AHEAD_MS ||
-        !is_due(&node->alarms.clock, now_ms)) {
+        !is_due(&node->alarms->clock, now_ms)) {
         return;
     }
     char ahead[DURATION_TEXT_SIZE];
@@ -185,7 +187,7 @@ static void watch_clock(struct kvapp_node *node, uint64_t now_ms)
           "much early. Check NTP. Cluster time never goes back: if the clocks are right now, it "
           "needs %s to match them",
           number_describe_duration(ahead_ms, ahead),
-          number_describe_duration(cluster_clock_recovery_ms(&node->clock), recovery));
+          number_describe_duration(cluster_clock_recovery_ms(node->clock), recovery));
 }
 
 /* ---- open to everybody ---- */
@@ -194,12 +196,12 @@ static void watch_clock(struct kvapp_node *node, uint64_t now_ms)
 static void warn_of_openness(struct kvapp_node *node)
 {
     char text[HEALTH_SENTENCE_SIZE];
-    if (node->alarms.openness_checked || node->core.leader == 0 ||
+    if (node->alarms->openness_checked || node->core.leader == 0 ||
         kv_applied_index(node_kv(node)) < node->core.commit_index) {
         return;
     }
-    node->alarms.openness_checked = true;
-    if (health_is_open(&node->tls, node_kv(node), text)) {
+    node->alarms->openness_checked = true;
+    if (health_is_open(node->tls, node_kv(node), text)) {
         TRACE(&node->trace, TRACE_WARN, "%s", text);
     }
 }
@@ -209,19 +211,19 @@ static void warn_of_openness(struct kvapp_node *node)
 /* A server that has just started warns early, while the operator is still reading its log. */
 static void watch_protections(struct kvapp_node *node, uint64_t now_ms)
 {
-    struct alarm *alarm = &node->alarms.protections;
+    struct alarm *alarm = &node->alarms->protections;
     struct differences differences;
     differences_find(node, &differences);
     uint64_t hash = 0;
     for (size_t i = 0; i < differences.count; i++) {
         hash ^= hash_bytes(differences.at[i].sentence, strlen(differences.at[i].sentence));
     }
-    if (hash != node->alarms.protections_hash) {
+    if (hash != node->alarms->protections_hash) {
         if (differences.count == 0 && alarm->is_logged) {
             TRACE(&node->trace, TRACE_INFO, "the connected members have the same protections");
         }
         const bool has_just_started = now_ms < node->serving_us / 1000 + ROLLOUT_MS;
-        node->alarms.protections_hash = hash;
+        node->alarms->protections_hash = hash;
         begin(alarm, node->config.id, now_ms, has_just_started ? JOINED_MS : ROLLOUT_MS);
     }
     if (differences.count > 0 && is_due(alarm, now_ms)) {
@@ -234,8 +236,8 @@ static void watch_protections(struct kvapp_node *node, uint64_t now_ms)
 void alarm_step(struct kvapp_node *node)
 {
     const uint64_t now_ms = shared_now_ms(&node->shared);
-    if (now_ms >= node->alarms.look_ms) {
-        node->alarms.look_ms = now_ms + LOOK_MS;
+    if (now_ms >= node->alarms->look_ms) {
+        node->alarms->look_ms = now_ms + LOOK_MS;
         commit_marks_step(node);
         watch_leader(node, now_ms);
         watch_members(node, now_ms);

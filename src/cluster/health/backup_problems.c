@@ -3,6 +3,7 @@
 
 #include "base/amounts.h"
 #include "base/number.h"
+#include "cluster/cluster_clock.h"
 #include "cluster/health/health.h"
 #include "cluster/node.h"
 

@@ -3,12 +3,23 @@
 #include "base/fixed_text.h"
 #include "base/mutation.h"
 #include "base/number.h"
+#include "cluster/cluster_clock.h"
 #include "cluster/copied_directory.h"
+#include "cluster/disk/disk_full.h"
 #include "cluster/feature.h"
+#include "cluster/founding.h"
 #include "cluster/health/problems.h"
+#include "cluster/health/write_obstacle.h"
+#include "cluster/known_members.h"
+#include "cluster/members/membership.h"
+#include "cluster/members/other_cluster.h"
 #include "cluster/node.h"
+#include "cluster/propose/user_changes.h"
 #include "cluster/protections/differences.h"
 #include "cluster/quarantine/explain.h"
+#include "cluster/snapshots/catch_up.h"
+#include "cluster/snapshots/snapshots.h"
+#include "cluster/tls.h"
 #include "io/address.h"
 #include "raft/repair.h"
 #include "store/records/users.h"
@@ -61,7 +72,7 @@ size_t health_list_absent(const struct kvapp_node *node, char *text, size_t size
         const struct raft_member *member = &membership->members[i];
         if (votes(member) && member->id != node->config.id &&
             !member_takes_part(&node->shared, member->id)) {
-            const char *error = tls_error(&node->tls, member->id);
+            const char *error = tls_error(node->tls, member->id);
             int more = snprintf(text + used, size - used, "%snode %" PRIu64 " at %s%s%s%s",
                                 count == 0 ? "" : ", ", member->id, member->address,
                                 error == NULL ? "" : " (TLS fails: ", error == NULL ? "" : error,
@@ -109,7 +120,7 @@ static void check_member(const struct kvapp_node *node, const struct raft_member
                          struct health *health)
 {
     const uint64_t match = raft_match_index(node->core.raft, member->id);
-    const char *error = tls_error(&node->tls, member->id);
+    const char *error = tls_error(node->tls, member->id);
     if (!member_takes_part(&node->shared, member->id) && error != NULL) {
         health_add(health, HEALTH_MEMBER_AWAY, member->id,
                    "node %" PRIu64
@@ -198,7 +209,7 @@ void health_hide_protections(struct health *health, uint64_t own_id)
 /* Returns the reason of any peer's refusal since this server last had a leader, or NULL. */
 static const char *refusal(const struct kvapp_node *node)
 {
-    return membership_refusal(&node->membership, node->core.leaderless_ms);
+    return membership_refusal(node->membership, node->core.leaderless_ms);
 }
 
 /* Whether this server leads, or can ask the leader, which may refuse a server that knows it. */
@@ -223,12 +234,12 @@ static void check_leader(const struct kvapp_node *node, struct health *health)
     } else if (refusal(node) != NULL) {
         health_add(health, HEALTH_NO_LEADER, node->config.id,
                    "another server rejects this server: \"%s\"", refusal(node));
-    } else if (node->core.leader != 0 && tls_error(&node->tls, node->core.leader) != NULL) {
+    } else if (node->core.leader != 0 && tls_error(node->tls, node->core.leader) != NULL) {
         health_add(
             health, HEALTH_NO_LEADER, node->config.id,
             "node %" PRIu64
             " is the leader, but is not connected to this server, because TLS with it fails: %s",
-            node->core.leader, tls_error(&node->tls, node->core.leader));
+            node->core.leader, tls_error(node->tls, node->core.leader));
     } else if (node->core.leader != 0) {
         health_add(health, HEALTH_NO_LEADER, node->config.id,
                    "node %" PRIu64 " is the leader, but is not connected to this server: check the "
@@ -374,7 +385,7 @@ static void check_lines(const struct shared *shared, struct health *health)
 
 static void check_trust(const struct kvapp_node *node, struct health *health)
 {
-    const struct trust_problems *problems = &node->trust_problems;
+    const struct trust_problems *problems = node->trust_problems;
     const struct {
         enum health_problem problem;
         const char *sentence;
@@ -403,7 +414,7 @@ static void check_serving(struct kvapp_node *node, struct health *health)
         check_start(node, health);
     }
     check_repair(node, health);
-    if (disk_is_full(&node->disk_full) && snapshot_discard_of(&node->snapshot)->needed != 0) {
+    if (disk_is_full(node->disk_full) && snapshot_discard_of(node->snapshot)->needed != 0) {
         char needed[SIZE_TEXT];
         char room[SIZE_TEXT];
         health_add(
@@ -411,9 +422,9 @@ static void check_serving(struct kvapp_node *node, struct health *health)
             "the disk of node %" PRIu64 " is full: a snapshot needs %s, but even without the old "
             "log there is room for only %s; free some space; the server then resumes automatically",
             node->config.id,
-            number_describe_size(snapshot_discard_of(&node->snapshot)->needed, needed),
-            number_describe_size(snapshot_discard_of(&node->snapshot)->room, room));
-    } else if (disk_is_full(&node->disk_full)) {
+            number_describe_size(snapshot_discard_of(node->snapshot)->needed, needed),
+            number_describe_size(snapshot_discard_of(node->snapshot)->room, room));
+    } else if (disk_is_full(node->disk_full)) {
         health_add(health, HEALTH_DISK_FULL, node->config.id,
                    "the disk of node %" PRIu64
                    " is full: free some space; the server then resumes automatically",
@@ -428,7 +439,7 @@ static void check_serving(struct kvapp_node *node, struct health *health)
     if (quarantine_explain_held(node, sentence)) {
         health_add(health, HEALTH_HELD, node->config.id, "%s", sentence);
     }
-    if (quarantine_explain_suspects(&node->quarantine, sentence)) {
+    if (quarantine_explain_suspects(node->quarantine, sentence)) {
         health_add(health, HEALTH_QUARANTINE, node->config.id, "%s", sentence);
     }
     if (!node->config.is_witness) {
@@ -444,15 +455,15 @@ static void check_serving(struct kvapp_node *node, struct health *health)
         backup_problems_find(node, health);
         migration_problems_find(node, health);
     }
-    if (node_leads(node) && user_changes_lack_admin(&node->user_changes)) {
+    if (node_leads(node) && user_changes_lack_admin(node->user_changes)) {
         health_add(health, HEALTH_NO_ADMIN, node->config.id, "%s", no_admin_sentence);
     }
     check_trust(node, health);
     char text[NODE_TLS_TEXT_SIZE];
-    if (node_tls_explain(&node->tls, text, sizeof text)) {
+    if (node_tls_explain(node->tls, text, sizeof text)) {
         health_add(health, HEALTH_CERTIFICATE, node->config.id, "%s", text);
     }
-    if (!health->has[HEALTH_OPEN] && health_is_open(&node->tls, node_kv(node), sentence)) {
+    if (!health->has[HEALTH_OPEN] && health_is_open(node->tls, node_kv(node), sentence)) {
         health_add(health, HEALTH_OPEN, node->config.id, "%s", sentence);
     }
 }
@@ -494,7 +505,7 @@ static void measure(struct kvapp_node *node, struct health *health)
     health->audit_missing = unwritten.missing;
     (void)log_waits(&node->options, &unwritten);
     health->log_missing = unwritten.missing;
-    health->certificate_s = node_tls_seconds_left(&node->tls);
+    health->certificate_s = node_tls_seconds_left(node->tls);
     backup_problems_measure(node, &health->backup);
     (void)health_counts(node, health->not_voting);
 }
@@ -537,7 +548,7 @@ void view_health(struct kvapp_node *node, enum health_detail detail, struct heal
     health->takes_clients = health->serves_reads && !denies_clients;
     health->serves_writes = health->takes_clients && !health->has[HEALTH_MEMORY_FULL] &&
                             !(MUTATION(unready_for_minority) && health->has[HEALTH_MEMBER_AWAY]) &&
-                            !quarantine_blocks_maintenance(&node->quarantine) &&
+                            !quarantine_blocks_maintenance(node->quarantine) &&
                             !health->has[HEALTH_WRITES_BLOCKED] &&
                             !(leads && health->has[HEALTH_DISK_FULL]);
     for (size_t i = 0; detail != HEALTH_WITH_KEYS && i < health->count; i++) {

@@ -3,7 +3,11 @@
 
 #include "base/number.h"
 #include "cluster/health/health.h"
+#include "cluster/known_members.h"
+#include "cluster/memory/eviction.h"
+#include "cluster/memory/refusal.h"
 #include "cluster/node.h"
+#include "cluster/snapshots/catch_up.h"
 
 #include <inttypes.h>
 
@@ -63,7 +67,7 @@ static uint64_t capacity_of_others(const struct kvapp_node *node, uint64_t id)
 static void check_evictions(const struct kvapp_node *node, struct health *health)
 {
     const struct memory_report *nearest = &memory_reports(&node->memory)->nearest;
-    const uint64_t evicted_ms = eviction_last_ms(&node->eviction);
+    const uint64_t evicted_ms = eviction_last_ms(node->eviction);
     char size[SIZE_TEXT];
     char other[SIZE_TEXT];
     if (evicted_ms == 0 || shared_now_ms(&node->shared) > evicted_ms + EVICTED_MS) {

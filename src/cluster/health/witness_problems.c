@@ -2,8 +2,12 @@
 #include "cluster/health/problems.h"
 
 #include "base/number.h"
+#include "cluster/disk/small_disk.h"
 #include "cluster/health/health.h"
+#include "cluster/known_members.h"
 #include "cluster/node.h"
+#include "cluster/snapshots/compaction.h"
+#include "cluster/witness/witness.h"
 
 #include <inttypes.h>
 
@@ -72,7 +76,7 @@ static void check_on_leader(const struct kvapp_node *node, size_t witness_count,
 /* The leader knows only how much a follower has stored, not how much it has applied. */
 static void check_on_follower(const struct kvapp_node *node, struct health *health)
 {
-    if (node_progress(node) >= node->commit_marks.overdue_index ||
+    if (node_progress(node) >= node->commit_marks->overdue_index ||
         !view_of_member(node, node->config.id).is_voter) {
         return;
     }
@@ -88,13 +92,13 @@ static void check_on_follower(const struct kvapp_node *node, struct health *heal
 static bool lacks_room(const struct kvapp_node *node)
 {
     return !node->shared.callbacks->is_receiving_snapshot(node) &&
-           small_disk_snapshot_size(node) > small_disk_room(&node->small_disk);
+           small_disk_snapshot_size(node) > small_disk_room(node->small_disk);
 }
 
 static void check_on_witness(const struct kvapp_node *node, struct health *health)
 {
     const uint64_t id = node->config.id;
-    const struct small_disk *disk = &node->small_disk;
+    const struct small_disk *disk = node->small_disk;
     char needed[SIZE_TEXT];
     char room[SIZE_TEXT];
     if (scrub_found_damage(node)) {
@@ -103,7 +107,7 @@ static void check_on_witness(const struct kvapp_node *node, struct health *healt
                    ", a witness, is damaged, so a data member could not catch up from it: do not "
                    "stop the leader until it has sent a new one, and check the witness's disk",
                    id);
-    } else if (compaction_unreadable_index(&node->compaction) >
+    } else if (compaction_unreadable_index(node->compaction) >
                storage_snapshot_newest(node->core.storage)) {
         health_add(health, HEALTH_WITNESS_DAMAGED, id,
                    "the log of node %" PRIu64

@@ -2,8 +2,11 @@
 
 #include "base/fixed_text.h"
 #include "base/mutation.h"
+#include "cluster/disk/disk_full.h"
 #include "cluster/health/health.h"
+#include "cluster/memory/refusal.h"
 #include "cluster/node.h"
+#include "cluster/writes/commit_stall.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -16,7 +19,7 @@ static bool explain_quorum(const struct kvapp_node *node, char ret_text[HEALTH_S
     if (commit_stall_explain(node, ret_text, HEALTH_SENTENCE_SIZE)) {
         return true;
     }
-    if (disk_full_quorum(&node->disk_full) == PEER_DISK_HAS_SPACE) {
+    if (disk_full_quorum(node->disk_full) == PEER_DISK_HAS_SPACE) {
         return false;
     }
     (void)snprintf(ret_text, HEALTH_SENTENCE_SIZE,
@@ -31,7 +34,7 @@ static bool explain(const struct kvapp_node *node, char ret_text[HEALTH_SENTENCE
     if (explain_quorum(node, ret_text)) {
         return true;
     }
-    if (disk_is_full(&node->disk_full)) {
+    if (disk_is_full(node->disk_full)) {
         (void)snprintf(ret_text, HEALTH_SENTENCE_SIZE,
                        "writes are refused, because the disk of node %" PRIu64
                        ", the leader, is full: free some space",
@@ -43,7 +46,7 @@ static bool explain(const struct kvapp_node *node, char ret_text[HEALTH_SENTENCE
 
 void write_obstacle_step(struct kvapp_node *node)
 {
-    struct write_obstacle *obstacle = &node->write_obstacle;
+    struct write_obstacle *obstacle = node->write_obstacle;
     const uint64_t now_ms = shared_now_ms(&node->shared);
     if (now_ms < obstacle->look_ms || !node_leads(node)) {
         return;
@@ -70,7 +73,7 @@ void write_obstacle_step(struct kvapp_node *node)
 
 int write_obstacle_received(struct kvapp_node *node, uint64_t from, struct slice payload)
 {
-    struct write_obstacle *obstacle = &node->write_obstacle;
+    struct write_obstacle *obstacle = node->write_obstacle;
     struct obstacle_notice notice;
     const int err = obstacle_notice_decode(payload, &notice);
     if (err != 0 || from != node->core.leader || MUTATION(ignore_leader_obstacle)) {
@@ -80,13 +83,13 @@ int write_obstacle_received(struct kvapp_node *node, uint64_t from, struct slice
     obstacle->valid_until_ms =
         shared_now_ms(&node->shared) + VALID_MS + node->config.timing.election_max_ms;
     text_copy(obstacle->sentence, sizeof obstacle->sentence, notice.text);
-    commit_stall_hear(&node->commit_stall, from, notice.is_stall ? obstacle->valid_until_ms : 0);
+    commit_stall_hear(node->commit_stall, from, notice.is_stall ? obstacle->valid_until_ms : 0);
     return 0;
 }
 
 void write_obstacle_find(const struct kvapp_node *node, struct health *health)
 {
-    const struct write_obstacle *obstacle = &node->write_obstacle;
+    const struct write_obstacle *obstacle = node->write_obstacle;
     char text[HEALTH_SENTENCE_SIZE];
     if (node_leads(node)) {
         if (explain_quorum(node, text)) {

@@ -1,6 +1,18 @@
 #include "cluster/inputs/inputs.h"
 
+#include "cluster/cluster_clock.h"
+#include "cluster/disk/disk_full.h"
+#include "cluster/founding.h"
+#include "cluster/latency_monitor.h"
+#include "cluster/members/membership.h"
 #include "cluster/node.h"
+#include "cluster/propose/propose.h"
+#include "cluster/quarantine/quarantine.h"
+#include "cluster/reads/reads.h"
+#include "cluster/snapshots/catch_up.h"
+#include "cluster/snapshots/snapshots.h"
+#include "cluster/writes/pending_writes.h"
+#include "cluster/writes/write_phases.h"
 #include "raft/membership.h"
 #include "wire/peer_frames/membership.h"
 
@@ -32,7 +44,7 @@ static void stop_if_unreadable(struct kvapp_node *node, uint64_t now_ms)
 static bool cannot_lead(const struct kvapp_node *node)
 {
     return (state_machine_lacks_memory(&node->machine) &&
-            !quarantine_blocks_cluster(&node->quarantine)) ||
+            !quarantine_blocks_cluster(node->quarantine)) ||
            discard_forbids_votes(node) || cluster_clock_forbids_leading(node);
 }
 
@@ -57,7 +69,7 @@ void inputs_stored(struct kvapp_node *node)
         return;
     }
     const struct raft_event event = {.type = RAFT_STORED, .ticket = node->core.tickets.stored};
-    latency_stored(&node->latency, node->core.tickets.stored);
+    latency_stored(node->latency, node->core.tickets.stored);
     node->core.tickets.reported = node->core.tickets.stored;
     node->core.tickets.stored = 0;
     CHECK(step_event(node, event) == 0);
@@ -104,8 +116,7 @@ int inputs_message(struct kvapp_node *node, const struct raft_message *message,
         return 0;
     }
     if (message->type == RAFT_APPEND_REQUEST) {
-        discard_note_commit(snapshot_discard(&node->snapshot),
-                            message->append_request.commit_index);
+        discard_note_commit(snapshot_discard(node->snapshot), message->append_request.commit_index);
     }
     if ((message->type == RAFT_TIMEOUT_NOW && cannot_lead(node)) ||
         founding_ignores(node, message) ||
@@ -115,7 +126,7 @@ int inputs_message(struct kvapp_node *node, const struct raft_message *message,
         return 0;
     }
     if (message->type == RAFT_APPEND_REQUEST) {
-        buf_clear(membership_received(&node->membership));
+        buf_clear(membership_received(node->membership));
         int err = check_entries(node, &message->append_request, entries);
         if (err != 0) {
             return err;
@@ -128,12 +139,12 @@ int inputs_message(struct kvapp_node *node, const struct raft_message *message,
         .message = message,
     };
     if (message->type == RAFT_APPEND_REQUEST) {
-        const struct buf *noted = membership_received(&node->membership);
+        const struct buf *noted = membership_received(node->membership);
         event.memberships = (const void *)noted->data;
         event.membership_count = noted->size / sizeof *event.memberships;
     } else if (message->type == RAFT_APPEND_RESPONSE && message->append_response.success) {
         const uint64_t index = message->append_response.match_index;
-        write_phases_acknowledged(&node->write_phases,
+        write_phases_acknowledged(node->write_phases,
                                   (struct acknowledgement){message->from, index, now_us});
     }
     const int err = step_handle(node, &event, entries);
@@ -152,7 +163,7 @@ bool inputs_cut(struct kvapp_node *node, struct raft_cut cut)
     if (step_event(node, (struct raft_event){.type = RAFT_CUT, .cut = cut}) != 0) {
         return false;
     }
-    cluster_clock_reach(&node->clock, io_now_us(node->io), cut.time_ms);
+    cluster_clock_reach(node->clock, io_now_us(node->io), cut.time_ms);
     return true;
 }
 
@@ -160,6 +171,6 @@ void inputs_on_leadership_lost(struct kvapp_node *node)
 {
     /* Committed entries will still be applied here, and their clients get replies then. */
     pending_writes_lose_leadership(node, node->core.commit_index + 1);
-    propose_lose_leadership(&node->proposer);
+    propose_lose_leadership(node->proposer);
     reads_fail(node);
 }

@@ -2,6 +2,9 @@
 
 #include "base/amounts.h"
 #include "cluster/node.h"
+#include "cluster/quarantine/quarantine.h"
+#include "cluster/snapshots/snapshots.h"
+#include "store/records/backups.h"
 
 /* ---- snapshots ---- */
 
@@ -10,7 +13,7 @@ static void on_file_done(struct storage_snapshot_file *file, int err, struct sli
 {
     struct snapshot_reader *reader = CONTAINER_OF(file, struct snapshot_reader, file);
     if (err == KV_ERR_DAMAGED || err == KV_ERR_IO) {
-        snapshot_renew(&reader->node->snapshot);
+        snapshot_renew(reader->node->snapshot);
     }
     reader->on_done(reader, err, bytes, sentence);
 }
@@ -30,7 +33,7 @@ bool snapshot_reader_open(struct snapshot_reader *reader)
 {
     struct kvapp_node *node = reader->node;
     const uint64_t newest = storage_snapshot_newest(node->core.storage);
-    const bool has_failed = snapshot_is_delayed(&node->snapshot, io_now_us(node->io));
+    const bool has_failed = snapshot_is_delayed(node->snapshot, io_now_us(node->io));
     if (newest >= reader->index || (has_failed && newest > 0 && newest >= reader->index_min)) {
         storage_snapshot_file_open(node->core.storage, &reader->file);
         return true;

@@ -1,7 +1,21 @@
 #include "cluster/interface/view.h"
 
+#include "cluster/cluster_clock.h"
+#include "cluster/disk/disk_full.h"
+#include "cluster/disk/small_disk.h"
+#include "cluster/founding.h"
 #include "cluster/health/health.h"
+#include "cluster/known_members.h"
+#include "cluster/members/leadership_transfer.h"
+#include "cluster/memory/refusal.h"
 #include "cluster/node.h"
+#include "cluster/quarantine/quarantine.h"
+#include "cluster/reads/reads.h"
+#include "cluster/snapshots/catch_up.h"
+#include "cluster/snapshots/snapshots.h"
+#include "cluster/waits/waits.h"
+#include "cluster/writes/commit_stall.h"
+#include "cluster/writes/write_phases.h"
 #include "store/commands/command_table.h"
 
 struct group_view view_of(const struct kvapp_node *node)
@@ -18,9 +32,9 @@ struct group_view view_of(const struct kvapp_node *node)
         .leader_changes = node->core.leader_change_count,
         .leaderless_ms = node->core.leaderless_ms,
         .uptime_ms = (io_now_us(node->io) - node->started_us) / 1000,
-        .is_held = quarantine_is_held(&node->quarantine),
-        .drops_entries = disk_full_drops_entries(&node->disk_full),
-        .holds_replies = waits_hold_replies(&node->waits),
+        .is_held = quarantine_is_held(node->quarantine),
+        .drops_entries = disk_full_drops_entries(node->disk_full),
+        .holds_replies = waits_hold_replies(node->waits),
         .receives_snapshot = node->shared.callbacks->is_receiving_snapshot(node),
     };
     if (raft != NULL) {
@@ -33,7 +47,7 @@ struct group_view view_of(const struct kvapp_node *node)
         view.last_index = raft_last_index(raft);
         view.members_index = raft_membership(raft)->index;
         view.follows_log = !view.drops_entries && !view.receives_snapshot && !view.is_held &&
-                           !snapshot_is_loading(&node->load) &&
+                           !snapshot_is_loading(node->load) &&
                            !state_machine_lacks_memory(&node->machine);
     }
     return view;
@@ -65,8 +79,8 @@ const char *view_outage(const struct kvapp_node *node)
 const char *view_waiting(const struct kvapp_node *node)
 {
     const bool is_waiting =
-        node->shared.state == NODE_STARTING && node->founding.waiting[0] != '\0';
-    return is_waiting ? node->founding.waiting : NULL;
+        node->shared.state == NODE_STARTING && node->founding->waiting[0] != '\0';
+    return is_waiting ? node->founding->waiting : NULL;
 }
 
 uint32_t view_level(const struct kvapp_node *node)
@@ -143,7 +157,7 @@ void view_query(struct kvapp_node *node, const struct command *read, struct repl
 
 struct freshness view_freshness(const struct kvapp_node *node)
 {
-    const bool is_replayed = replay_is_done(&node->replay);
+    const bool is_replayed = replay_is_done(node->replay);
     return (struct freshness){.is_replayed = is_replayed,
                               .delays_status = !is_replayed && replay_delays_status(node),
                               .fresh_ms = node->shared.fresh_ms};
@@ -160,12 +174,12 @@ struct lag view_lag(const struct kvapp_node *node)
 
 bool view_has_suspects(const struct kvapp_node *node)
 {
-    return quarantine_has_suspects(&node->quarantine);
+    return quarantine_has_suspects(node->quarantine);
 }
 
 const char *view_refusal(struct kvapp_node *node, const struct raw_request *words)
 {
-    return quarantine_refuses_words(&node->quarantine, words) ? quarantine_refusal_sentence : NULL;
+    return quarantine_refuses_words(node->quarantine, words) ? quarantine_refusal_sentence : NULL;
 }
 
 /* ---- members ---- */
@@ -292,15 +306,15 @@ struct view_stats view_stats(const struct kvapp_node *node)
     struct view_stats stats = {
         .has_log = node->core.storage != NULL,
         .keys = state_machine_key_counts(&node->machine),
-        .blocked_callers = waits_blocked_count(&node->waits),
+        .blocked_callers = waits_blocked_count(node->waits),
         .elections = node->core.raft == NULL ? 0 : raft_election_count(node->core.raft),
         .led_since_ms = node->core.led_since_ms,
-        .reads_out_of_memory = reads_refused_count(&node->reads),
-        .is_disk_full = disk_is_full(&node->disk_full),
+        .reads_out_of_memory = reads_refused_count(node->reads),
+        .is_disk_full = disk_is_full(node->disk_full),
     };
-    quarantine_put_stats(&node->quarantine, &stats);
-    snapshot_put_stats(&node->snapshot, &stats);
-    write_phases_put_stats(&node->write_phases, &stats);
+    quarantine_put_stats(node->quarantine, &stats);
+    snapshot_put_stats(node->snapshot, &stats);
+    write_phases_put_stats(node->write_phases, &stats);
     if (node->core.storage != NULL) {
         struct storage_stats log;
         storage_stats(node->core.storage, &log);

@@ -15,9 +15,11 @@
  * A priority does not influence elections, because waiting for a preferred server would cost
  * availability when it is needed most.
  */
-#include "cluster/node.h"
+#include "cluster/members/leadership_transfer.h"
 
 #include "cluster/feature.h"
+#include "cluster/known_members.h"
+#include "cluster/node.h"
 #include "raft/transfer.h"
 
 #include <inttypes.h>
@@ -60,7 +62,7 @@ uint32_t peer_priority(const struct shared *shared, uint64_t id)
 bool leadership_transfer_is_caught_up(const struct kvapp_node *node, uint64_t id)
 {
     return id == node->config.id ||
-           raft_match_index(node->core.raft, id) >= node->transfer.caught_up_index;
+           raft_match_index(node->core.raft, id) >= node->transfer->caught_up_index;
 }
 
 /* ---- the next leader ---- */
@@ -108,7 +110,7 @@ static uint64_t successor(const struct kvapp_node *node)
         const struct raft_member *member = &membership->members[i];
         if (leadership_could_pass_to(node, member) &&
             leadership_transfer_is_caught_up(node, member->id) &&
-            may_try(&node->transfer, member->id) &&
+            may_try(node->transfer, member->id) &&
             (best == 0 || is_better(node, member->id, best))) {
             best = member->id;
         }
@@ -137,10 +139,10 @@ void leadership_priority_step(struct kvapp_node *node)
     const struct kvapp_timing *timing = &node->config.timing;
     uint64_t now_ms = shared_now_ms(&node->shared);
     uint64_t led_ms = LED_MS + LED_ELECTIONS * (uint64_t)timing->election_max_ms;
-    if (now_ms - node->core.led_since_ms < led_ms || now_ms < node->transfer.retry_ms) {
+    if (now_ms - node->core.led_since_ms < led_ms || now_ms < node->transfer->retry_ms) {
         return;
     }
-    node->transfer.retry_ms = now_ms + timing->heartbeat_ms;
+    node->transfer->retry_ms = now_ms + timing->heartbeat_ms;
     uint64_t to = successor(node);
     if (to != 0 && peer_priority(&node->shared, to) > node->options.priority &&
         !is_rebuilding(node, to)) {
@@ -148,7 +150,7 @@ void leadership_priority_step(struct kvapp_node *node)
               "transfers leadership to node %" PRIu64 ", whose priority is %" PRIu32
               ", not %" PRIu32,
               to, peer_priority(&node->shared, to), node->options.priority);
-        node->transfer.retry_ms = now_ms + RETRY_MS;
+        node->transfer->retry_ms = now_ms + RETRY_MS;
         (void)leadership_pass_to(node, to);
     }
 }
@@ -174,7 +176,7 @@ int leadership_transfer_to_any(struct kvapp_node *node)
 
 static void note_progress(struct kvapp_node *node)
 {
-    struct leadership_transfer *transfer = &node->transfer;
+    struct leadership_transfer *transfer = node->transfer;
     uint64_t now_ms = shared_now_ms(&node->shared);
     if (transfer->term != raft_term(node->core.raft)) {
         transfer->term = raft_term(node->core.raft);
@@ -198,13 +200,13 @@ void leadership_transfer_step(struct kvapp_node *node)
         return;
     }
     note_progress(node);
-    node->transfer.leave_ms = shared_now_ms(&node->shared) + LEAVE_MS;
+    node->transfer->leave_ms = shared_now_ms(&node->shared) + LEAVE_MS;
     if (node->shared.state == NODE_SERVING || raft_transfer_target(node->core.raft) != 0) {
         return;
     }
     uint64_t to = successor(node);
     if (to != 0 && leadership_pass_to(node, to)) {
-        node->transfer.tried[node->transfer.tried_count++] = to;
+        node->transfer->tried[node->transfer->tried_count++] = to;
     }
 }
 
@@ -214,20 +216,20 @@ bool leadership_transfer_is_over(const struct kvapp_node *node)
         /* If the leadership has just come back, no member counts as caught up yet. */
         const uint64_t led_ms = shared_now_ms(&node->shared) - node->core.led_since_ms;
         const bool is_back =
-            node->transfer.tried_count > 0 && led_ms < node->config.timing.heartbeat_ms;
+            node->transfer->tried_count > 0 && led_ms < node->config.timing.heartbeat_ms;
         return raft_transfer_target(node->core.raft) == 0 && successor(node) == 0 && !is_back;
     }
     /* Servers that do not know the new leader yet still forward writes here. While this server
      * runs, it rejects them, and they can go to the new leader. A closed connection would leave
      * their outcome unknown. */
-    return node->transfer.tried_count == 0 ||
-           (node->core.leader != 0 && shared_now_ms(&node->shared) >= node->transfer.leave_ms);
+    return node->transfer->tried_count == 0 ||
+           (node->core.leader != 0 && shared_now_ms(&node->shared) >= node->transfer->leave_ms);
 }
 
 uint64_t leadership_transfer_wake_us(const struct kvapp_node *node)
 {
-    bool leaves = node->transfer.tried_count > 0 && node->core.role != RAFT_LEADER;
-    return leaves && shared_now_ms(&node->shared) < node->transfer.leave_ms
-               ? node->transfer.leave_ms * 1000
+    bool leaves = node->transfer->tried_count > 0 && node->core.role != RAFT_LEADER;
+    return leaves && shared_now_ms(&node->shared) < node->transfer->leave_ms
+               ? node->transfer->leave_ms * 1000
                : UINT64_MAX;
 }

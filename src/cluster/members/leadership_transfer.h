@@ -4,6 +4,8 @@
 
 #include "base/limits.h"
 
+#include <stdint.h>
+
 struct kvapp_node;
 struct raft_member;
 struct shared;

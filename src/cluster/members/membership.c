@@ -14,12 +14,15 @@
  * The data directory stores the initial members, because a restart with other options would
  * otherwise change who takes part in the first election.
  */
-#include "cluster/node.h"
+#include "cluster/members/membership.h"
 
 #include "base/amounts.h"
 #include "base/memory.h"
 #include "base/mutation.h"
-#include "cluster/members/membership.h"
+#include "cluster/founding.h"
+#include "cluster/known_members.h"
+#include "cluster/members/other_cluster.h"
+#include "cluster/node.h"
 #include "wire/peer_frames/membership.h"
 
 #include <inttypes.h>
@@ -125,7 +128,7 @@ int membership_note_received(struct kvapp_node *node, const struct entry *entry)
         err = KV_ERR_VERSION;
     }
     if (err == 0) {
-        buf_append(&node->membership.received, &logged, sizeof logged);
+        buf_append(&node->membership->received, &logged, sizeof logged);
     }
     return err;
 }
@@ -136,7 +139,7 @@ static void note_own(struct kvapp_node *node, uint64_t index,
                      const struct raft_membership *membership)
 {
     if (raft_find_member(membership, node->config.id) != NULL) {
-        node->membership.own_index = index;
+        node->membership->own_index = index;
     }
 }
 
@@ -144,13 +147,13 @@ void membership_start(struct kvapp_node *node, const struct restored_memberships
                       uint64_t snapshot_index)
 {
     step_note_members(&node->core, node->config.id);
-    node->membership.own_index = PEER_NO_MEMBERSHIP;
+    node->membership->own_index = PEER_NO_MEMBERSHIP;
     note_own(node, 0, &memberships->initial);
     note_own(node, snapshot_index, &memberships->snapshot);
     for (size_t i = 0; i < memberships->count; i++) {
         note_own(node, memberships->logged[i].index, &memberships->logged[i].membership);
     }
-    node->membership.has_changed = true;
+    node->membership->has_changed = true;
     node->level.stale = true;
     founding_note_members(node);
 }
@@ -183,36 +186,36 @@ void membership_changed(struct kvapp_node *node)
     const struct raft_logged_membership *newest = raft_membership(node->core.raft);
     note_own(node, newest->index, &newest->membership);
     other_cluster_note_members(node);
-    node->membership.has_changed = true;
+    node->membership->has_changed = true;
     node->level.stale = true;
     founding_note_members(node);
-    node->membership.removed = node->membership.removed || node->core.effects.removed;
+    node->membership->removed = node->membership->removed || node->core.effects.removed;
 }
 
 static void note_removal(struct kvapp_node *node)
 {
     uint64_t wait_ms = REMOVED_ELECTIONS * (uint64_t)node->config.timing.election_max_ms;
     uint64_t now_ms = shared_now_ms(&node->shared);
-    if (node->membership.told_removed_ms < node->core.leaderless_ms) {
+    if (node->membership->told_removed_ms < node->core.leaderless_ms) {
         /* This is the first such reply since a leader was known. */
-        node->membership.told_removed_ms = now_ms;
+        node->membership->told_removed_ms = now_ms;
     }
-    if (kvapp_node_leader(node) == 0 && now_ms - node->membership.told_removed_ms >= wait_ms) {
-        node->membership.removed = true;
+    if (kvapp_node_leader(node) == 0 && now_ms - node->membership->told_removed_ms >= wait_ms) {
+        node->membership->removed = true;
     }
 }
 
 void membership_refused(struct kvapp_node *node, const struct peer_welcome *welcome)
 {
-    node->membership.refused_ms = shared_now_ms(&node->shared);
-    (void)snprintf(node->membership.refusal, sizeof node->membership.refusal, "%.*s",
+    node->membership->refused_ms = shared_now_ms(&node->shared);
+    (void)snprintf(node->membership->refusal, sizeof node->membership->refusal, "%.*s",
                    welcome->text.size > 256 ? 256 : (int)welcome->text.size,
                    (const char *)welcome->text.data);
     if (welcome->status == KV_ERR_REMOVED) {
         note_removal(node);
     } else if (welcome->status == KV_ERR_OUTDATED && node->shared.stopped_err == 0) {
         shared_stop(&node->shared, KV_ERR_OUTDATED, "%.200s: %s", node->config.data_dir,
-                    node->membership.refusal);
+                    node->membership->refusal);
     }
 }
 
@@ -299,7 +302,7 @@ bool new_servers_allow_snapshot(const struct kvapp_node *node, uint64_t id, uint
 {
     const struct raft_member *member = node_member(&node->core, id);
     return member == NULL || member->child == 0 ||
-           index <= new_servers_limit(&node->new_servers, member->child) || MUTATION(late_snapshot);
+           index <= new_servers_limit(node->new_servers, member->child) || MUTATION(late_snapshot);
 }
 
 bool new_servers_include_self(const struct kvapp_node *node)
@@ -312,14 +315,14 @@ void new_servers_leave_parent(struct kvapp_node *node)
 {
     const struct raft *raft = node->core.raft;
     const uint64_t parent = raft_term_at(raft, raft_last_index(raft)) >> RAFT_GENERATION_SHIFT;
-    node->new_servers.generation_min = MUTATION(shared_terms) ? 0 : parent + 1;
+    node->new_servers->generation_min = MUTATION(shared_terms) ? 0 : parent + 1;
 }
 
 bool new_servers_ignore(const struct kvapp_node *node, const struct raft_message *message)
 {
     return message->term >> RAFT_GENERATION_SHIFT <
            larger(raft_term(node->core.raft) >> RAFT_GENERATION_SHIFT,
-                  node->new_servers.generation_min);
+                  node->new_servers->generation_min);
 }
 
 /* A server that is catching up also adopts old memberships, in which its id may belong to another

@@ -20,6 +20,7 @@
  */
 #include "cluster/members/other_cluster.h"
 
+#include "cluster/members/membership.h"
 #include "cluster/node.h"
 
 #include <inttypes.h>
@@ -36,12 +37,12 @@ static bool has_join(const struct node_config *config)
 bool other_cluster_ignores_options(const struct kvapp_node *node)
 {
     const struct node_config *config = &node->config;
-    return node->other_cluster.is_alone && (config->members.count > 1 || has_join(config));
+    return node->other_cluster->is_alone && (config->members.count > 1 || has_join(config));
 }
 
 bool other_cluster_refuses_clients(const struct kvapp_node *node)
 {
-    const struct other_cluster *other = &node->other_cluster;
+    const struct other_cluster *other = node->other_cluster;
     return other_cluster_ignores_options(node) &&
            (other->cluster_id != 0 || other->has_met_founder ||
             (other->has_whole_log && !node->config.replace_lost));
@@ -49,19 +50,19 @@ bool other_cluster_refuses_clients(const struct kvapp_node *node)
 
 bool other_cluster_is_suspected(const struct kvapp_node *node)
 {
-    return (node->other_cluster.lacks_listed_members || node->other_cluster.cluster_id != 0) &&
+    return (node->other_cluster->lacks_listed_members || node->other_cluster->cluster_id != 0) &&
            node->core.leader == 0 && node->shared.fresh_ms == UINT64_MAX;
 }
 
 bool other_cluster_may_call(const struct kvapp_node *node, const char *address)
 {
-    return !node->other_cluster.lacks_listed_members ||
+    return !node->other_cluster->lacks_listed_members ||
            address_list_find_address(&node->config.members, address) != NULL;
 }
 
 bool other_cluster_is_at(const struct kvapp_node *node, const char *address)
 {
-    const struct other_cluster *other = &node->other_cluster;
+    const struct other_cluster *other = node->other_cluster;
     return other->cluster_id != 0 && shared_now_ms(&node->shared) <= other->met_ms + MET_MS_MAX &&
            strcmp(other->address, address) == 0;
 }
@@ -97,7 +98,7 @@ static void explain_join(const struct node_config *config, const char *verdict,
 
 bool other_cluster_explain(const struct kvapp_node *node, char ret_text[HEALTH_SENTENCE_SIZE])
 {
-    const struct other_cluster *other = &node->other_cluster;
+    const struct other_cluster *other = node->other_cluster;
     const struct node_config *config = &node->config;
     if (other_cluster_ignores_options(node)) {
         const char *verdict =
@@ -160,7 +161,7 @@ static bool lacks_listed_members(const struct kvapp_node *node)
 void other_cluster_start(struct kvapp_node *node, const struct restored_memberships *memberships,
                          bool has_whole_log)
 {
-    struct other_cluster *other = &node->other_cluster;
+    struct other_cluster *other = node->other_cluster;
     other->has_whole_log = has_whole_log;
     other->lacks_listed_members = lacks_listed_members(node);
     other->is_alone = memberships->initial.count == 1 && memberships->snapshot.count <= 1 &&
@@ -173,18 +174,19 @@ void other_cluster_start(struct kvapp_node *node, const struct restored_membersh
 
 void other_cluster_note_members(struct kvapp_node *node)
 {
-    node->other_cluster.is_alone = node->other_cluster.is_alone && newest_members(node)->count == 1;
+    node->other_cluster->is_alone =
+        node->other_cluster->is_alone && newest_members(node)->count == 1;
 }
 
 void other_cluster_note_peer(struct kvapp_node *node)
 {
-    node->other_cluster.lacks_listed_members = false;
+    node->other_cluster->lacks_listed_members = false;
 }
 
 void other_cluster_note_founder(struct kvapp_node *node)
 {
     const bool has_refused = other_cluster_refuses_clients(node);
-    node->other_cluster.has_met_founder = true;
+    node->other_cluster->has_met_founder = true;
     if (other_cluster_refuses_clients(node) && !has_refused) {
         warn(node);
     }
@@ -198,9 +200,10 @@ void other_cluster_note_server(struct kvapp_node *node, uint64_t cluster_id, con
         return;
     }
     const bool has_refused = other_cluster_refuses_clients(node);
-    node->other_cluster.met_ms = shared_now_ms(&node->shared);
-    node->other_cluster.cluster_id = cluster_id;
-    (void)snprintf(node->other_cluster.address, sizeof node->other_cluster.address, "%s", address);
+    node->other_cluster->met_ms = shared_now_ms(&node->shared);
+    node->other_cluster->cluster_id = cluster_id;
+    (void)snprintf(node->other_cluster->address, sizeof node->other_cluster->address, "%s",
+                   address);
     if (other_cluster_refuses_clients(node) && !has_refused) {
         warn(node);
     }

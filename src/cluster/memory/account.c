@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "cluster/memory/ceiling.h"
+#include "cluster/memory/refusal.h"
 #include "cluster/node.h"
 #include "store/tree/tree_memory.h"
 #include "store/values/changes.h"

@@ -16,8 +16,12 @@
 #include "cluster/memory/account.h"
 
 #include "base/memory.h"
+#include "cluster/disk/small_disk.h"
 #include "cluster/feature.h"
+#include "cluster/known_members.h"
 #include "cluster/node.h"
+#include "cluster/snapshots/snapshots.h"
+#include "cluster/witness/witness.h"
 #include "store/large_values/uploads.h"
 #include "store/values/victims.h"
 
@@ -159,7 +163,7 @@ bool memory_report_is_due(const struct memory_account *memory, uint64_t now_us, 
 
 static uint64_t state_size(const struct kvapp_node *node)
 {
-    return kv_memory(node_kv(node)) + snapshot_load_memory(&node->load) + node->memory.indexes;
+    return kv_memory(node_kv(node)) + snapshot_load_memory(node->load) + node->memory.indexes;
 }
 
 /* Returns the size of the state plus `beside_state`. */
@@ -174,7 +178,7 @@ static uint64_t measure_state(struct memory_account *memory)
     const uint64_t lasting = memory->beside_state - memory->held; /* of replies and full syncs */
     memory->beside_state = 0;
     memory->held = 0;
-    const bool has_snapshot = snapshot_holds_state(&node->snapshot);
+    const bool has_snapshot = snapshot_holds_state(node->snapshot);
     if (!node->shared.has_dropped_state) {
         /* While an entry runs, the difference is its own growth, unless it has run out of memory.
          */
@@ -381,10 +385,10 @@ static void report_disk_if_due(struct memory_account *memory)
 {
     const struct kvapp_node *node = memory->node;
     const uint64_t now_us = io_now_us(node->io);
-    memory->is_cache = witness_leader_is_cache(&node->witness);
+    memory->is_cache = witness_leader_is_cache(node->witness);
     memory->share = WITNESS_BUFFER_SIZE;
     if (now_us >= memory->report_us) {
-        struct peer_memory report = small_disk_limit(&node->small_disk);
+        struct peer_memory report = small_disk_limit(node->small_disk);
         report.state_max = report.state_max != 0 ? report.state_max : UINT64_MAX;
         memory->report_us = now_us + MEMORY_INTERVAL_US;
         memory_reports_hear(&memory->members, now_us, node->config.id, &report);
@@ -431,7 +435,7 @@ void memory_report_if_due(struct memory_account *memory)
         report.is_compacting = memory->needs_compaction;
         memory_reports_hear(&memory->members, now_us, node->config.id, &report);
     }
-    const struct peer_memory disk = small_disk_limit(&node->small_disk);
+    const struct peer_memory disk = small_disk_limit(node->small_disk);
     if (disk.state_max != 0) {
         memory_reports_hear(&memory->members, now_us, node->config.id, &disk);
     }

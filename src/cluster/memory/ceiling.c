@@ -2,7 +2,11 @@
 
 #include "base/mutation.h"
 #include "cluster/feature.h"
+#include "cluster/memory/eviction.h"
+#include "cluster/memory/refusal.h"
 #include "cluster/node.h"
+#include "cluster/snapshots/snapshots.h"
+#include "cluster/state_machine/replay.h"
 
 enum {
     /* Smaller allocations are temporary buffers. Trees only allocate slabs and larger blocks. */
@@ -26,7 +30,7 @@ static bool stays_above(struct memory_account *memory, uint64_t line, uint64_t s
 
 bool memory_awaits_snapshot(struct memory_account *memory, size_t size)
 {
-    return size >= TREE_ALLOCATION_MIN && snapshot_holds_state(&memory->node->snapshot) &&
+    return size >= TREE_ALLOCATION_MIN && snapshot_holds_state(memory->node->snapshot) &&
            !stays_above(memory, high_line(memory), size) &&
            (memory->needs_compaction ||
             memory->trees > kv_memory(node_kv(memory->node)) + CLIENT_MEMORY_MIN);
@@ -101,7 +105,7 @@ static uint64_t budgeted_size(const struct kvapp_node *node, struct slice bytes)
     }
     const uint64_t growth = minus(command.budget.weight_max, kv_weight(node_kv(node)));
     /* The effects of a script have no limit. They fitted when they were first applied. */
-    const bool is_replayed = replay_was_applied(&node->replay, kv_applied_index(node_kv(node)) + 1);
+    const bool is_replayed = replay_was_applied(node->replay, kv_applied_index(node_kv(node)) + 1);
     const bool counts = growth < UINT64_MAX / 8 || (is_replayed && node->memory.needs_compaction);
     return (counts ? growth : 0) + command.budget.scratch + 2 * memory_joined_size(bytes);
 }
@@ -116,7 +120,7 @@ bool memory_awaits_compaction(struct memory_account *memory, struct slice comman
     const uint64_t size = budgeted_size(node, command);
     const bool waits =
         (size > 0 && !stays_above(memory, memory_critical_line(memory), size)) ||
-        (!snapshot_holds_state(&node->snapshot) && !stays_above(memory, high_line(memory), 0));
+        (!snapshot_holds_state(node->snapshot) && !stays_above(memory, high_line(memory), 0));
     memory->needs_compaction = memory->needs_compaction || waits;
     return waits;
 }

@@ -1,6 +1,8 @@
 #include "cluster/memory/entry_budget.h"
 
 #include "base/amounts.h"
+#include "cluster/memory/eviction.h"
+#include "cluster/memory/refusal.h"
 #include "cluster/node.h"
 #include "store/commands/call.h"
 #include "store/commands/internal_call.h"

@@ -2,6 +2,9 @@
 
 #include "base/amounts.h"
 #include "base/number.h"
+#include "cluster/disk/disk_full.h"
+#include "cluster/memory/key_uses.h"
+#include "cluster/memory/refusal.h"
 #include "cluster/node.h"
 #include "store/commands/call.h"
 #include "store/executor/executor.h"
@@ -70,13 +73,13 @@ static uint64_t usual_size(const struct kvapp_node *node)
  * memory. */
 static uint64_t protected_size(const struct kvapp_node *node)
 {
-    return memory_protected_size(usual_size(node), node->eviction.exempt);
+    return memory_protected_size(usual_size(node), node->eviction->exempt);
 }
 
 /* Open requests will soon be part of the state. */
 static uint64_t size_now(const struct kvapp_node *node)
 {
-    const struct eviction *eviction = &node->eviction;
+    const struct eviction *eviction = node->eviction;
     const uint64_t size = kv_memory(node_kv(node)) + node->shared.waiting_bytes + eviction->growth;
     return eviction->reserved == 0
                ? size
@@ -87,12 +90,12 @@ static uint64_t size_now(const struct kvapp_node *node)
  * use the margin too, so non-evictable keys count only once they exceed the spare room. */
 static uint64_t size_after_evictions(const struct kvapp_node *node)
 {
-    return least(size_to_keep(node), minus(state_max(node), node->eviction.exempt));
+    return least(size_to_keep(node), minus(state_max(node), node->eviction->exempt));
 }
 
 static uint64_t size_to_wait(const struct kvapp_node *node)
 {
-    return minus(node->memory.members.room, node->eviction.found_nothing ? 0 : margin(node));
+    return minus(node->memory.members.room, node->eviction->found_nothing ? 0 : margin(node));
 }
 
 /* Whether some member still holds deleted keys in memory, as during a snapshot. */
@@ -112,7 +115,7 @@ static bool is_shrinking(const struct kvapp_node *node)
 
 static uint64_t waited_ms(const struct kvapp_node *node)
 {
-    const uint64_t since_ms = node->eviction.waits_since_ms;
+    const uint64_t since_ms = node->eviction->waits_since_ms;
     return since_ms == 0 ? 0 : minus(state_machine_request_ms(&node->machine), since_ms);
 }
 
@@ -135,7 +138,7 @@ static struct command call_of(int64_t number, uint8_t database, const struct sli
 /* Makes the command that frees so many bytes, or a part of them. Returns false if no key may go. */
 static bool choose(struct kvapp_node *node, uint64_t bytes, bool is_for_snapshot)
 {
-    struct eviction *eviction = &node->eviction;
+    struct eviction *eviction = node->eviction;
     const uint64_t skipped = kv_skipped_revisions(node_kv(node));
     const struct victim_search search = {
         .map = kv_map(node_kv(node)),
@@ -183,12 +186,12 @@ static bool trim_stream(struct kvapp_node *node, uint64_t bytes, uint64_t kept)
     struct buf arguments = {0};
     const struct command trim =
         call_of(XTRIM_NUMBER, 0, words, 2, stream.length - count, &arguments);
-    command_encode(&trim, &node->eviction.command);
+    command_encode(&trim, &node->eviction->command);
     buf_done(&arguments);
-    node->eviction.freeing += count * entry_size;
-    if (!node->eviction.has_trimmed) {
+    node->eviction->freeing += count * entry_size;
+    if (!node->eviction->has_trimmed) {
         char size[SIZE_TEXT];
-        node->eviction.has_trimmed = true;
+        node->eviction->has_trimmed = true;
         TRACE(
             &node->trace, TRACE_WARN,
             "the change stream uses %s of the cache, so it is trimmed below changes-stream-length, "
@@ -201,14 +204,14 @@ static bool trim_stream(struct kvapp_node *node, uint64_t bytes, uint64_t kept)
 /* A new leader first applies what its predecessor has evicted. */
 static bool may_search(const struct kvapp_node *node)
 {
-    const struct eviction *eviction = &node->eviction;
+    const struct eviction *eviction = node->eviction;
     return eviction->freeing == 0 && eviction->searched_index != eviction->seen_index &&
            node->core.applied_term == raft_term(node->core.raft) && !kv_is_suspended(node_kv(node));
 }
 
 static void search(struct kvapp_node *node)
 {
-    struct eviction *eviction = &node->eviction;
+    struct eviction *eviction = node->eviction;
     const uint64_t size = size_now(node);
     const uint64_t size_beside_snapshot = minus(size_to_wait(node), margin(node));
     if (size > size_to_keep(node)) {
@@ -232,7 +235,7 @@ static bool expects_room(const struct kvapp_node *node)
 {
     const struct kv *kv = node_kv(node);
     return waited_ms(node) < WAIT_MS_MAX &&
-           (!node->eviction.found_nothing || is_held(node) ||
+           (!node->eviction->found_nothing || is_held(node) ||
             kv_applied_index(kv) < raft_last_index(node->core.raft) ||
             kv_next_expiry(kv) <= kv_time_ms(kv));
 }
@@ -241,7 +244,7 @@ static bool expects_room(const struct kvapp_node *node)
  * a snapshot fit. */
 static bool spares_log(const struct kvapp_node *node)
 {
-    const struct disk_full *disk = &node->disk_full;
+    const struct disk_full *disk = node->disk_full;
     return disk_full_is_short(disk) &&
            (node->memory.members.nearest.memory.kind != PEER_MEMORY_DISK ||
             disk_full_quorum(disk) == PEER_DISK_PACKED || size_now(node) <= size_to_keep(node));
@@ -250,7 +253,7 @@ static bool spares_log(const struct kvapp_node *node)
 /* Tracks which keys are newer than the members' snapshots, and which of them may be evicted. */
 static void track_new_keys(struct kvapp_node *node)
 {
-    struct eviction *eviction = &node->eviction;
+    struct eviction *eviction = node->eviction;
     const uint64_t now_ms = state_machine_request_ms(&node->machine);
     eviction->unheld_index = is_held(node) ? eviction->unheld_index : eviction->seen_index;
     eviction->takes_new_keys =
@@ -265,7 +268,7 @@ static void track_new_keys(struct kvapp_node *node)
 
 void eviction_step(struct kvapp_node *node)
 {
-    struct eviction *eviction = &node->eviction;
+    struct eviction *eviction = node->eviction;
     if (!node->memory.is_cache || raft_role(node->core.raft) != RAFT_LEADER || spares_log(node)) {
         if (eviction->is_active) {
             eviction_done(eviction);
@@ -302,7 +305,7 @@ void eviction_step(struct kvapp_node *node)
 
 void eviction_applied(struct kvapp_node *node)
 {
-    const struct eviction *eviction = &node->eviction;
+    const struct eviction *eviction = node->eviction;
     if (eviction->is_active && kv_applied_index(node_kv(node)) > eviction->seen_index &&
         (eviction->waits_since_ms != 0 || size_now(node) > size_to_keep(node))) {
         node->shared.more_work = true;
@@ -317,7 +320,7 @@ static bool has_room(const struct kvapp_node *node)
 /* Whether a write of this size may go on although there is no room. */
 static bool takes_credit(struct kvapp_node *node, size_t size)
 {
-    struct eviction *eviction = &node->eviction;
+    struct eviction *eviction = node->eviction;
     if (size <= eviction->credit) {
         eviction->credit -= size;
         eviction->waits_since_ms = 0;
@@ -331,7 +334,7 @@ static bool takes_credit(struct kvapp_node *node, size_t size)
 
 bool eviction_admits_write(struct kvapp_node *node, struct slice command)
 {
-    struct eviction *eviction = &node->eviction;
+    struct eviction *eviction = node->eviction;
     const struct map *map = kv_map(node_kv(node));
     const uint64_t growth =
         result_growth(map, command) + (map == NULL ? 0 : kv_kept_size(map, command));
@@ -351,7 +354,7 @@ bool eviction_rejects_upload(const struct kvapp_node *node, const struct request
                              struct slice command)
 {
     struct command part;
-    if (!node->eviction.is_active || !operation_has(command.data[0], CHANGES_UPLOAD) ||
+    if (!node->eviction->is_active || !operation_has(command.data[0], CHANGES_UPLOAD) ||
         command_decode(command, &part) != 0 || (part.options & OPTION_MAY_FREE) != 0 ||
         part.expected_revision <= size_after_evictions(node)) {
         return false;
@@ -368,7 +371,7 @@ uint64_t eviction_room_max(const struct kvapp_node *node)
 {
     const uint64_t size = kv_memory(node_kv(node));
     const uint64_t beside_keys = minus(size, node->memory.usage.bytes[MEMORY_KEYS]);
-    const bool can_evict = node->memory.makes_room && !node->eviction.found_nothing;
+    const bool can_evict = node->memory.makes_room && !node->eviction->found_nothing;
     return can_evict
                ? minus(usual_size(node), larger(beside_keys, least(size, protected_size(node))))
                : 0;
@@ -376,13 +379,13 @@ uint64_t eviction_room_max(const struct kvapp_node *node)
 
 static void reserve(struct kvapp_node *node, uint64_t bytes)
 {
-    struct eviction *eviction = &node->eviction;
+    struct eviction *eviction = node->eviction;
     eviction->reserved = larger(eviction->reserved, least(bytes, eviction_room_max(node)));
 }
 
 void eviction_make_room(struct kvapp_node *node, uint64_t bytes)
 {
-    struct eviction *eviction = &node->eviction;
+    struct eviction *eviction = node->eviction;
     /* A write that fails a second time did not know its full size, so it gets a larger margin. */
     const uint64_t wanted = bytes + (eviction->reserved == 0 ? bytes / 8 : bytes / 2);
     if (bytes > eviction->reserved) {
@@ -401,7 +404,7 @@ bool eviction_frees_more(struct kvapp_node *node, uint64_t bytes)
     const uint64_t room = minus(usual_size(node), kv_memory(node_kv(node)));
     if (room + bytes / 2 >= eviction_room_max(node)) {
         /* The members may not have reported the gain of the last evictions yet. */
-        return shared_now_ms(&node->shared) < node->eviction.reserved_until_ms;
+        return shared_now_ms(&node->shared) < node->eviction->reserved_until_ms;
     }
     eviction_make_room(node, room + bytes);
     return true;
@@ -414,9 +417,9 @@ bool eviction_admits_scripts(struct kvapp_node *node, size_t size)
 
 struct slice eviction_take_command(struct kvapp_node *node, uint64_t index)
 {
-    struct eviction *eviction = &node->eviction;
+    struct eviction *eviction = node->eviction;
     const struct slice command = buf_slice(&eviction->command);
-    if (command.size == 0 || !disk_full_has_room(&node->disk_full, command.size)) {
+    if (command.size == 0 || !disk_full_has_room(node->disk_full, command.size)) {
         return slice_of(NULL, 0);
     }
     eviction->index = index;

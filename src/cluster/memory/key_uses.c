@@ -1,6 +1,8 @@
 #include "cluster/memory/key_uses.h"
 
 #include "base/amounts.h"
+#include "cluster/cluster_clock.h"
+#include "cluster/interface/submit.h"
 #include "cluster/node.h"
 #include "store/commands/call.h"
 #include "store/commands/command_table.h"
@@ -29,7 +31,7 @@ static uint64_t now_ms(struct kvapp_node *node)
 const struct usage *key_uses_now(struct kvapp_node *node)
 {
     const struct kv *kv = node_kv(node);
-    struct usage *usage = &node->uses.usage;
+    struct usage *usage = &node->uses->usage;
     usage_flush(usage);
     usage->now_ms = now_ms(node);
     usage->counts = policy_counts_uses(kv_policy(kv));
@@ -40,13 +42,13 @@ const struct usage *key_uses_now(struct kvapp_node *node)
 
 bool key_uses_are_noted(const struct kvapp_node *node)
 {
-    return node->uses.table != 0;
+    return node->uses->table != 0;
 }
 
 static void key_uses_note(struct kvapp_node *node, struct caller *caller, unsigned database,
                           struct slice key, bool is_write)
 {
-    struct usage *usage = &node->uses.usage;
+    struct usage *usage = &node->uses->usage;
     usage->now_ms = now_ms(node);
     if (is_write) {
         usage_touch_later(usage, database, key);
@@ -119,7 +121,7 @@ void key_uses_note_command(struct caller *caller, struct slice bytes)
 
 int key_uses_received(struct kvapp_node *node, uint64_t from, struct slice payload)
 {
-    struct key_uses *uses = &node->uses;
+    struct key_uses *uses = node->uses;
     struct peer_key_uses message;
     const int err = peer_key_uses_decode(payload, &message);
     if (err != 0 || !key_uses_are_noted(node)) {
@@ -141,7 +143,7 @@ int key_uses_received(struct kvapp_node *node, uint64_t from, struct slice paylo
 static void tell(struct kvapp_node *node, struct send_buffer *out, struct slice entries)
 {
     const struct peer_key_uses message = {
-        .table = node->uses.table, .held = node->memory.held, .entries = entries};
+        .table = node->uses->table, .held = node->memory.held, .entries = entries};
     peer_key_uses_encode(&message, send_buffer_begin(out));
     send_buffer_end(out);
 }
@@ -149,7 +151,7 @@ static void tell(struct kvapp_node *node, struct send_buffer *out, struct slice 
 /* `with_entries`: also sends the news, and the next part of the table to those who lack it. */
 static void tell_all(struct kvapp_node *node, bool with_entries)
 {
-    struct key_uses *uses = &node->uses;
+    struct key_uses *uses = node->uses;
     struct buf part = {0};
     for (size_t i = 0; i < newest_members(node)->count; i++) {
         const uint64_t id = newest_members(node)->members[i].id;
@@ -177,7 +179,7 @@ static void tell_all(struct kvapp_node *node, bool with_entries)
 
 static bool has_something_to_tell(const struct kvapp_node *node)
 {
-    const struct key_uses *uses = &node->uses;
+    const struct key_uses *uses = node->uses;
     bool has = uses->usage.news.size > 0 || node->memory.held > 0 || uses->sent_held > 0;
     for (size_t i = 0; i < newest_members(node)->count; i++) {
         has = has || (uses->peers[i].id == newest_members(node)->members[i].id &&
@@ -200,7 +202,7 @@ static uint64_t wanted_size(const struct usage *usage, uint64_t key_count)
 
 void key_uses_step(struct kvapp_node *node)
 {
-    struct key_uses *uses = &node->uses;
+    struct key_uses *uses = node->uses;
     if (kv_policy(node_kv(node)) == POLICY_NOEVICTION) {
         if (key_uses_are_noted(node)) {
             kv_use_table(node_kv(node), NULL);

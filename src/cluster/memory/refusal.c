@@ -2,6 +2,7 @@
 
 #include "base/mutation.h"
 #include "base/number.h"
+#include "cluster/memory/eviction.h"
 #include "cluster/node.h"
 #include "store/executor/executor.h"
 #include "store/large_values/uploads.h"

@@ -1,5 +1,6 @@
 #include "cluster/memory/reports.h"
 
+#include "cluster/disk/disk_full.h"
 #include "cluster/node.h"
 
 enum { FORGET_US = 10 * MEMORY_INTERVAL_US };
@@ -155,7 +156,7 @@ bool memory_reports_is_rebuilding(const struct memory_reports *reports, uint64_t
 static void send_limit(const struct kvapp_node *node, struct peer_memory limit,
                        struct send_buffer *out)
 {
-    limit.disk = disk_full_report(&node->disk_full);
+    limit.disk = disk_full_report(node->disk_full);
     if (!node->config.is_witness) {
         limit.system_free = larger(node->memory.free, 1);
     }

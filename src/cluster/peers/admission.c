@@ -20,7 +20,9 @@
 
 #include "base/fixed_text.h"
 #include "base/mutation.h"
+#include "cluster/founding.h"
 #include "cluster/node.h"
+#include "cluster/tls.h"
 #include "wire/peer_frames/admission.h"
 #include "wire/peer_frames/membership.h"
 
@@ -184,7 +186,7 @@ static void describe(struct kvapp_node *node)
                   "restart this server)",
                   separator, caller);
     }
-    text_copy(node->founding.waiting, sizeof node->founding.waiting, buf_slice(&text));
+    text_copy(node->founding->waiting, sizeof node->founding->waiting, buf_slice(&text));
     buf_done(&text);
 }
 
@@ -194,12 +196,12 @@ static void report(struct kvapp_node *node)
     struct admission *admission = &node->peers->admission;
     const uint64_t now_us = io_now_us(node->io);
     const bool is_due = now_us >= admission->report_us;
-    if (is_due || node->config.founds_manually || node->founding.waiting[0] != '\0') {
+    if (is_due || node->config.founds_manually || node->founding->waiting[0] != '\0') {
         describe(node);
     }
     if (is_due) {
         admission->report_us = now_us + REPEAT_US;
-        TRACE(&node->trace, TRACE_WARN, "%s: %s", node->config.data_dir, node->founding.waiting);
+        TRACE(&node->trace, TRACE_WARN, "%s: %s", node->config.data_dir, node->founding->waiting);
     }
 }
 
@@ -241,7 +243,7 @@ static void choose(struct kvapp_node *node)
     struct outbound *join = &node->peers->join;
     CHECK(count > 0);
     join->backoff_us = 0;
-    if (join->has_failed_tls && node->tls.mode == KVAPP_TLS_ALLOW && !admission->is_plain) {
+    if (join->has_failed_tls && node->tls->mode == KVAPP_TLS_ALLOW && !admission->is_plain) {
         admission->is_plain = true; /* The same server again, without TLS. */
         return;
     }
@@ -297,7 +299,7 @@ void admission_wait_step(struct kvapp_node *node)
     if (!admission->is_asking || try_founding(node)) {
         return;
     }
-    if (node->founding.is_asked && !admission->was_permitted) {
+    if (node->founding->is_asked && !admission->was_permitted) {
         admission->was_permitted = true; /* A client waits, so ask more often again. */
         admission->since_us = io_now_us(node->io);
         if (node->peers->join.state == OUTBOUND_DOWN && count_servers(node) > 1) {
@@ -334,7 +336,7 @@ void admission_greeted(struct inbound *inbound, const struct peer_hello *hello)
     struct address_list *callers = &admission->foreign;
     char address[ADDRESS_SIZE_MAX];
     if (!admission->is_asking || hello->purpose != PEER_MESSAGES ||
-        (node->tls.mode == KVAPP_TLS_REQUIRE && !io_tls_is_on(inbound->stream)) ||
+        (node->tls->mode == KVAPP_TLS_REQUIRE && !io_tls_is_on(inbound->stream)) ||
         membership_address_decode(hello->address, address) != 0 ||
         !inbound_is_at(inbound, address)) {
         return;

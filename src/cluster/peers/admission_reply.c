@@ -6,6 +6,8 @@
 #include "cluster/peers/peers.h"
 
 #include "base/mutation.h"
+#include "cluster/founding.h"
+#include "cluster/members/other_cluster.h"
 #include "cluster/node.h"
 #include "cluster/peers/replace_lost.h"
 #include "wire/peer_frames/admission.h"

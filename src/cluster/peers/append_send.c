@@ -10,6 +10,7 @@
 #include "cluster/peers/peers.h"
 
 #include "cluster/node.h"
+#include "cluster/snapshots/compaction.h"
 
 #include "base/histogram.h"
 #include "base/memory.h"

@@ -35,8 +35,11 @@
 
 #include "base/memory.h"
 #include "base/mutation.h"
+#include "cluster/known_members.h"
 #include "cluster/node.h"
 #include "cluster/peers/peers.h"
+#include "cluster/reads/reads.h"
+#include "cluster/requests/user_names.h"
 #include "log/entry.h"
 #include "store/commands/call.h"
 #include "store/encoding/command_iterator.h"
@@ -125,7 +128,7 @@ bool forward_send_checked(const struct request *client, struct slice command, co
         request.users = *users;
     }
     if (client->user != 0) {
-        request.user = user_names_find(&node->user_names, client->user);
+        request.user = user_names_find(node->user_names, client->user);
     }
     request.is_traced = client->is_traced;
     request.takes_stream = client->takes_stream && (client->is_read || !client->is_behind);

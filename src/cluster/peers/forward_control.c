@@ -1,6 +1,7 @@
 /* Requests for the leader that are not commands, but travel like forwarded ones. */
 #include "cluster/peers/forward.h"
 
+#include "cluster/admin/admin.h"
 #include "cluster/node.h"
 #include "cluster/peers/peers.h"
 #include "wire/peer_frames/forward.h"

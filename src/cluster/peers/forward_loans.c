@@ -10,6 +10,7 @@
 
 #include "cluster/node.h"
 #include "cluster/peers/peers.h"
+#include "cluster/reads/reads.h"
 #include "store/encoding/reply_value.h"
 #include "wire/peer_frames/forward.h"
 

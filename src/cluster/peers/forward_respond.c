@@ -3,8 +3,11 @@
 
 #include "base/limits.h"
 #include "base/memory.h"
+#include "cluster/interface/submit.h"
 #include "cluster/node.h"
 #include "cluster/peers/peers.h"
+#include "cluster/reads/reads.h"
+#include "cluster/requests/user_names.h"
 #include "store/commands/check.h"
 #include "store/commands/internal_call.h"
 #include "store/encoding/command_row.h"
@@ -128,7 +131,7 @@ int forward_take_request(struct kvapp_node *node, uint64_t from, struct slice pa
         .id = request.tag,
         .context = from,
         .tag = request.term != 0 && !is_read ? request.tag : 0,
-        .user = user_names_add(&node->user_names, request.user),
+        .user = user_names_add(node->user_names, request.user),
         .reads = KVAPP_READS_LEADER,
         .is_read = is_read,
         .started_us = io_now_us(node->io),

@@ -6,8 +6,13 @@
 #include "cluster/peers/peers.h"
 
 #include "base/fixed_text.h"
+#include "cluster/known_members.h"
+#include "cluster/members/membership.h"
+#include "cluster/members/other_cluster.h"
 #include "cluster/node.h"
 #include "cluster/peers/strangers.h"
+#include "cluster/waits/waits.h"
+#include "io/tls.h"
 
 #include <inttypes.h>
 

@@ -7,9 +7,12 @@
  */
 #include "cluster/peers/peers.h"
 
+#include "cluster/known_members.h"
 #include "cluster/node.h"
 #include "cluster/peers/strangers.h"
 #include "cluster/peers/wrong_port.h"
+#include "cluster/waits/waits.h"
+#include "io/tls.h"
 
 #include "base/memory.h"
 #include "cluster/feature.h"

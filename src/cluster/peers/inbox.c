@@ -3,9 +3,18 @@
  */
 #include "cluster/peers/peers.h"
 
+#include "cluster/cluster_clock.h"
 #include "cluster/feature.h"
+#include "cluster/health/write_obstacle.h"
+#include "cluster/inputs/inputs.h"
+#include "cluster/memory/key_uses.h"
 #include "cluster/node.h"
 #include "cluster/peers/forward.h"
+#include "cluster/propose/user_changes.h"
+#include "cluster/quarantine/quarantine.h"
+#include "cluster/reads/reads.h"
+#include "cluster/waits/waits.h"
+#include "cluster/witness/witness.h"
 
 #include <stdlib.h>
 

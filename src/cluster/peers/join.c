@@ -10,7 +10,9 @@
  */
 #include "cluster/peers/peers.h"
 
+#include "cluster/members/other_cluster.h"
 #include "cluster/node.h"
+#include "cluster/tls.h"
 
 #include <inttypes.h>
 
@@ -55,7 +57,7 @@ void join_greeted(struct inbound *inbound, const struct peer_hello *hello)
     if (began_us == 0 || io_now_us(node->io) < began_us + PATIENCE_US ||
         node->shared.state != NODE_STARTING || hello->purpose != PEER_MESSAGES ||
         hello->to != node->config.id || hello->cluster_id == 0 ||
-        (node->tls.mode == KVAPP_TLS_REQUIRE && !io_tls_is_on(inbound->stream))) {
+        (node->tls->mode == KVAPP_TLS_REQUIRE && !io_tls_is_on(inbound->stream))) {
         return;
     }
     TRACE(&node->trace, TRACE_INFO,

@@ -18,7 +18,11 @@
 
 #include "cluster/copied_directory.h"
 #include "cluster/feature.h"
+#include "cluster/members/membership.h"
+#include "cluster/members/other_cluster.h"
 #include "cluster/node.h"
+#include "cluster/tls.h"
+#include "cluster/waits/waits.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -135,7 +139,7 @@ static void set_up(struct outbound *outbound, const struct peer_welcome *welcome
     outbound->is_failure_logged = false;
     outbound->refused = 0;
     outbound->has_failed_tls = false;
-    if (io_tls_is_on(outbound->stream) || node->tls.mode == KVAPP_TLS_OFF) {
+    if (io_tls_is_on(outbound->stream) || node->tls->mode == KVAPP_TLS_OFF) {
         outbound->tls_error[0] = '\0';
     }
     if (outbound->purpose == PEER_SNAPSHOT) {
@@ -173,7 +177,7 @@ static int take_frame(void *context, const struct frame *frame)
     if (err != 0) {
         return err;
     }
-    const char *distrust = node_tls_distrust(&node->tls, outbound->stream);
+    const char *distrust = node_tls_distrust(node->tls, outbound->stream);
     if (distrust != NULL) {
         (void)snprintf(outbound->tls_error, sizeof outbound->tls_error, "%s", distrust);
         return KV_ERR_REFUSED;
@@ -249,7 +253,7 @@ static void send_hello(struct outbound *outbound)
         .from = node->config.id,
         .to = joins ? 0 : outbound->id,
         .incarnation = node->incarnation,
-        .membership_index = node->membership.own_index,
+        .membership_index = node->membership->own_index,
         .priority = node->options.priority,
         .unheard = !inbound_is_connected(node->peers, outbound->id),
         .lost = !joins && raft_is_repairing(node->core.raft),

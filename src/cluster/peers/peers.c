@@ -7,6 +7,9 @@
 
 #include "base/amounts.h"
 #include "base/memory.h"
+#include "cluster/cluster_clock.h"
+#include "cluster/known_members.h"
+#include "cluster/members/membership.h"
 #include "cluster/node.h"
 #include "cluster/peers/strangers.h"
 
@@ -151,13 +154,13 @@ static void set_address(struct outbound *outbound, const char *address)
 
 void peers_update(struct kvapp_node *node)
 {
-    if (!(node->peers->needs_update || node->membership.has_changed) ||
+    if (!(node->peers->needs_update || node->membership->has_changed) ||
         node->shared.state == NODE_CLOSING) {
         return;
     }
     node->peers->needs_update = false;
     /* A server counts as removed only when that is committed, so this is repeated until then. */
-    node->membership.has_changed =
+    node->membership->has_changed =
         raft_membership(node->core.raft)->index > node->core.commit_index;
     inbound_recheck_members(node);
     for (size_t i = 0; i < node->peers->outbound_count; i++) {

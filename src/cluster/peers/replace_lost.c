@@ -1,6 +1,7 @@
 #include "cluster/peers/replace_lost.h"
 
 #include "base/fixed_text.h"
+#include "cluster/admin/admin.h"
 #include "cluster/node.h"
 #include "cluster/peers/peers.h"
 

@@ -1,6 +1,7 @@
 #include "cluster/peers/reports.h"
 
 #include "cluster/health/health.h"
+#include "cluster/known_members.h"
 #include "cluster/node.h"
 #include "cluster/peers/peers.h"
 #include "wire/peer_frames/report.h"

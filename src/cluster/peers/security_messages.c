@@ -3,7 +3,9 @@
 
 #include "base/fixed_text.h"
 #include "cluster/node.h"
+#include "cluster/own_facts.h"
 #include "cluster/protections/protections.h"
+#include "cluster/tls.h"
 #include "wire/peer_frames/protections.h"
 
 /* ---- protections ---- */
@@ -27,10 +29,10 @@ static void send_own(struct outbound *outbound)
 void protections_step(struct kvapp_node *node)
 {
     struct peers *peers = node->peers;
-    if (peers->protections_version == node->tls.version) {
+    if (peers->protections_version == node->tls->version) {
         return;
     }
-    peers->protections_version = node->tls.version;
+    peers->protections_version = node->tls->version;
     buf_clear(&peers->protections);
     protections_encode(node, &peers->protections);
     for (size_t i = 0; i < peers->outbound_count; i++) {
@@ -43,7 +45,7 @@ void protections_step(struct kvapp_node *node)
 void protections_connected(struct outbound *outbound)
 {
     /* Otherwise the next protections_step sends them. */
-    if (outbound->node->peers->protections_version == outbound->node->tls.version) {
+    if (outbound->node->peers->protections_version == outbound->node->tls->version) {
         send_own(outbound);
     }
 }
@@ -83,7 +85,7 @@ void introductions_send(struct outbound *outbound)
     struct kvapp_node *node = outbound->node;
     const struct raft_logged_membership *newest = raft_membership(node->core.raft);
     if (outbound->state != OUTBOUND_UP ||
-        (node->tls.mode == KVAPP_TLS_OFF && !node->options.protected_mode) ||
+        (node->tls->mode == KVAPP_TLS_OFF && !node->options.protected_mode) ||
         outbound->introduced_index == newest->index || newest->membership.count == 0) {
         return;
     }
@@ -151,7 +153,7 @@ bool introductions_include(const struct inbound *stranger)
 void revocations_send(struct outbound *outbound)
 {
     struct kvapp_node *node = outbound->node;
-    const struct revoked_keys keys = {buf_slice(&node->facts.revoked)};
+    const struct revoked_keys keys = {buf_slice(&node->facts->revoked)};
     if (outbound->state == OUTBOUND_UP && keys.hashes.size > 0) {
         revoked_keys_encode(&keys, send_buffer_begin(&outbound->out));
         send_buffer_end(&outbound->out);
@@ -165,7 +167,7 @@ int revocations_received(struct kvapp_node *node, uint64_t from, struct slice pa
     const int err = revoked_keys_decode(payload, &keys);
     (void)from;
     if (err == 0) {
-        own_facts_revoke(&node->facts, keys.hashes);
+        own_facts_revoke(node->facts, keys.hashes);
     }
     return err;
 }
@@ -174,7 +176,7 @@ static void recheck(struct outbound *outbound)
 {
     const char *refusal = outbound->state != OUTBOUND_UP
                               ? NULL
-                              : node_tls_distrust(&outbound->node->tls, outbound->stream);
+                              : node_tls_distrust(outbound->node->tls, outbound->stream);
     if (refusal != NULL) {
         outbound_close(outbound, refusal);
     }

@@ -11,6 +11,9 @@
 #include "cluster/peers/peers.h"
 
 #include "cluster/node.h"
+#include "cluster/snapshots/catch_up.h"
+#include "cluster/snapshots/snapshots.h"
+#include "cluster/state_machine/dispute.h"
 
 #include "wire/peer_frames/membership.h"
 
@@ -96,11 +99,11 @@ void snapshot_receive_offer(struct kvapp_node *node, const struct snapshot_offer
     }
     if (transfer->state == SNAPSHOT_RECEIVE_FINISHING ||
         transfer->state == SNAPSHOT_RECEIVE_DURABLE ||
-        node->snapshot.state == SNAPSHOT_COMMITTING || node->load.kv != NULL) {
+        node->snapshot->state == SNAPSHOT_COMMITTING || node->load->kv != NULL) {
         send_status(inbound, SNAPSHOT_FAILED, 0, "this server is still finishing another snapshot");
         return;
     }
-    discard_note_commit(&node->snapshot.discard, offer->index);
+    discard_note_commit(&node->snapshot->discard, offer->index);
     const char *refusal = refusal_of(node, offer->from, offer->index);
     if (refusal != NULL) {
         send_status(inbound, SNAPSHOT_FAILED, 0, refusal);
@@ -173,7 +176,7 @@ void snapshot_receive_step(struct kvapp_node *node)
     if (transfer->state == SNAPSHOT_RECEIVE_DURABLE) {
         step_snapshot_received(node, &transfer->receive.meta, &transfer->membership,
                                transfer->offer.time_ms);
-        node->snapshot.received_count++;
+        node->snapshot->received_count++;
         end(transfer, SNAPSHOT_INSTALLED, "");
         return;
     }

@@ -14,7 +14,12 @@
  */
 #include "cluster/peers/peers.h"
 
+#include "cluster/cluster_clock.h"
+#include "cluster/known_members.h"
+#include "cluster/members/membership.h"
 #include "cluster/node.h"
+#include "cluster/snapshots/snapshots.h"
+#include "cluster/state_machine/dispute.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -66,7 +71,7 @@ static void end(struct snapshot_send *transfer, bool ok, const char *reason)
     }
     transfer->state = SNAPSHOT_SEND_ENDED;
     transfer->ok = ok;
-    node->snapshot.sent_count += ok ? 1 : 0;
+    node->snapshot->sent_count += ok ? 1 : 0;
     transfer->report_us = io_now_us(node->io) + (ok ? 0 : RETRY_US);
     io_timer_cancel(node->io, &transfer->rate_timer);
     TRACE(&node->trace, level_of_news(transfer), "snapshot %" PRIu64 " to node %" PRIu64 ": %s",
@@ -139,7 +144,7 @@ static void on_file_done(struct storage_snapshot_file *file, int err, struct sli
     struct snapshot_send *transfer = CONTAINER_OF(file, struct snapshot_send, file);
     transfer->is_reading = false;
     if (err == KV_ERR_DAMAGED || err == KV_ERR_IO) {
-        snapshot_renew(&transfer->outbound.node->snapshot);
+        snapshot_renew(transfer->outbound.node->snapshot);
     }
     if (err != 0) {
         end(transfer, false, sentence);
@@ -288,7 +293,7 @@ int snapshot_send_frame(struct outbound *outbound, const struct frame *frame)
         end(transfer, false, "the member does not need it now");
         break;
     case SNAPSHOT_DAMAGED:
-        snapshot_renew(&outbound->node->snapshot);
+        snapshot_renew(outbound->node->snapshot);
         end(transfer, false, "it arrived damaged, so a new snapshot will be taken");
         close_file(transfer);
         break;

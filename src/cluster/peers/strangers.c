@@ -4,7 +4,10 @@
 #include "base/fixed_text.h"
 #include "base/memory.h"
 #include "cluster/feature.h"
+#include "cluster/known_members.h"
+#include "cluster/members/membership.h"
 #include "cluster/node.h"
+#include "cluster/tls.h"
 #include "io/address.h"
 #include "io/name_cache.h"
 #include "store/encoding/shard_directory.h"
@@ -202,7 +205,7 @@ static bool is_exempt(const struct inbound *inbound)
     const struct kvapp_node *node = inbound->node;
     /* The handshake checks certificates, and refuses plaintext if TLS is required. */
     if (!node->options.protected_mode || io_tls_is_on(inbound->stream) ||
-        node->tls.mode == KVAPP_TLS_REQUIRE) {
+        node->tls->mode == KVAPP_TLS_REQUIRE) {
         return true;
     }
     char peer[ADDRESS_SIZE_MAX];
@@ -227,7 +230,7 @@ static bool has_left(const struct kvapp_node *node, const struct peer_hello *hel
 
 static bool is_joining(const struct kvapp_node *node)
 {
-    return node->membership.own_index == PEER_NO_MEMBERSHIP;
+    return node->membership->own_index == PEER_NO_MEMBERSHIP;
 }
 
 static void explain(const struct search *search, char ret_text[REFUSAL_TEXT_SIZE])

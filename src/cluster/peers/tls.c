@@ -14,7 +14,9 @@
 #include "cluster/peers/peers.h"
 
 #include "base/fixed_text.h"
+#include "cluster/members/membership.h"
 #include "cluster/node.h"
+#include "cluster/tls.h"
 #include "io/address.h"
 
 #include <inttypes.h>
@@ -31,15 +33,15 @@ static void start(struct outbound *outbound)
     char port[PORT_TEXT_SIZE_MAX];
     CHECK(address_split(outbound->address, host, port));
     outbound->wants_tls = false;
-    io_tls_connect(node->io, outbound->stream, node->tls.tls, host);
+    io_tls_connect(node->io, outbound->stream, node->tls->tls, host);
     io_receive_start(node->io, outbound->stream, &outbound->receive);
 }
 
 static bool begins_with_tls(const struct outbound *outbound)
 {
     const struct kvapp_node *node = outbound->node;
-    if (node->tls.mode != KVAPP_TLS_ALLOW) {
-        return node->tls.mode == KVAPP_TLS_REQUIRE;
+    if (node->tls->mode != KVAPP_TLS_ALLOW) {
+        return node->tls->mode == KVAPP_TLS_REQUIRE;
     }
     if (outbound->purpose != PEER_SNAPSHOT) {
         return !outbound->has_failed_tls;
@@ -59,7 +61,7 @@ void outbound_connected(struct outbound *outbound)
 void outbound_close_failed_tls(struct outbound *outbound)
 {
     const struct kvapp_node *node = outbound->node;
-    const bool may_be_plain = node->tls.mode == KVAPP_TLS_ALLOW;
+    const bool may_be_plain = node->tls->mode == KVAPP_TLS_ALLOW;
     if (outbound->state != OUTBOUND_CLOSING) {
         TRACE(&node->trace, may_be_plain ? TRACE_INFO : TRACE_WARN,
               "TLS with the server at %s failed%s: %s", outbound->address,
@@ -86,7 +88,7 @@ void outbound_note_end(struct outbound *outbound)
 
 void outbound_switch_to_tls(struct outbound *outbound)
 {
-    if (outbound->node->tls.tls == NULL) {
+    if (outbound->node->tls->tls == NULL) {
         outbound->wants_tls = false;
     } else if (outbound->state == OUTBOUND_UP && !outbound->out.is_sending) {
         TRACE(&outbound->node->trace, TRACE_INFO,
@@ -97,7 +99,7 @@ void outbound_switch_to_tls(struct outbound *outbound)
 
 static void want_tls(struct outbound *outbound)
 {
-    outbound->wants_tls = outbound->node->tls.mode != KVAPP_TLS_OFF && outbound->stream != NULL &&
+    outbound->wants_tls = outbound->node->tls->mode != KVAPP_TLS_OFF && outbound->stream != NULL &&
                           !io_tls_is_on(outbound->stream);
 }
 
@@ -128,7 +130,7 @@ bool inbound_wants_tls(const struct inbound *inbound)
 
 bool inbound_may_use_tls(const struct inbound *inbound)
 {
-    return inbound->node->tls.tls != NULL && !inbound->out.is_sending;
+    return inbound->node->tls->tls != NULL && !inbound->out.is_sending;
 }
 
 void inbound_accept_tls(struct inbound *inbound)
@@ -136,7 +138,7 @@ void inbound_accept_tls(struct inbound *inbound)
     struct kvapp_node *node = inbound->node;
     struct buf received = inbound->in.unread;
     inbound->in = (struct frame_reader){0};
-    io_tls_accept(node->io, inbound->stream, node->tls.tls, IO_TLS_CLIENTS_SERVERS, NULL,
+    io_tls_accept(node->io, inbound->stream, node->tls->tls, IO_TLS_CLIENTS_SERVERS, NULL,
                   buf_slice(&received));
     buf_done(&received);
     inbound->paused = false;
@@ -187,13 +189,13 @@ static bool names_a_member(const struct kvapp_node *node, const struct io_stream
 /* Until its own addition arrives, a new server knows only past members, which may all have left. */
 static bool is_joining(const struct kvapp_node *node)
 {
-    return node->membership.own_index == PEER_NO_MEMBERSHIP;
+    return node->membership->own_index == PEER_NO_MEMBERSHIP;
 }
 
 int inbound_check_trust(const struct inbound *inbound, uint64_t from,
                         char ret_text[REFUSAL_TEXT_SIZE])
 {
-    const char *distrust = node_tls_distrust(&inbound->node->tls, inbound->stream);
+    const char *distrust = node_tls_distrust(inbound->node->tls, inbound->stream);
     if (distrust == NULL) {
         return 0;
     }
@@ -209,7 +211,7 @@ int inbound_check_tls(const struct inbound *inbound, const struct peer_hello *he
 {
     const struct kvapp_node *node = inbound->node;
     if (!io_tls_is_on(inbound->stream)) {
-        if (node->tls.mode != KVAPP_TLS_REQUIRE) {
+        if (node->tls->mode != KVAPP_TLS_REQUIRE) {
             return 0;
         }
         (void)snprintf(ret_text, REFUSAL_TEXT_SIZE,

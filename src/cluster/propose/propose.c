@@ -8,12 +8,29 @@
  * request, which SLOWLOG, MONITOR and the second permission check need as it was received; into the
  * command; into the log cache; and into the tree.
  */
-#include "cluster/node.h"
+#include "cluster/propose/propose.h"
 
 #include "base/amounts.h"
 #include "base/mutation.h"
+#include "cluster/cluster_clock.h"
+#include "cluster/disk/disk_full.h"
 #include "cluster/feature.h"
+#include "cluster/founding.h"
+#include "cluster/interface/submit.h"
+#include "cluster/members/other_cluster.h"
 #include "cluster/memory/entry_budget.h"
+#include "cluster/memory/eviction.h"
+#include "cluster/memory/refusal.h"
+#include "cluster/node.h"
+#include "cluster/propose/user_changes.h"
+#include "cluster/quarantine/quarantine.h"
+#include "cluster/reads/reads.h"
+#include "cluster/staging/stage.h"
+#include "cluster/waits/waits.h"
+#include "cluster/writes/commit_stall.h"
+#include "cluster/writes/pending_writes.h"
+#include "cluster/writes/write_phases.h"
+#include "cluster/writes/write_queue.h"
 #include "store/commands/absolute_expiry.h"
 #include "store/commands/call.h"
 #include "store/encoding/session_id.h"
@@ -32,11 +49,11 @@ static void fail_scripts(struct kvapp_node *node, int err, const char *sentence)
     struct request request;
     struct slice command;
     features_cancel_scripts(node);
-    while (request_queue_peek(write_queue_scripts(&node->queue), &request, &command)) {
-        request_queue_take(write_queue_scripts(&node->queue));
+    while (request_queue_peek(write_queue_scripts(node->queue), &request, &command)) {
+        request_queue_take(write_queue_scripts(node->queue));
         request_fail(&request, err, sentence);
     }
-    request_queue_tidy(write_queue_scripts(&node->queue));
+    request_queue_tidy(write_queue_scripts(node->queue));
 }
 
 /* Rejects all queued writes and scripts. reads.c decides about the reads. */
@@ -45,8 +62,8 @@ static void reject_writes(struct kvapp_node *node, int err, const char *sentence
     struct request request;
     struct slice command;
     fail_scripts(node, err, sentence);
-    while (write_queue_peek(&node->queue, &request, &command)) {
-        write_queue_take(&node->queue);
+    while (write_queue_peek(node->queue, &request, &command)) {
+        write_queue_take(node->queue);
         if (request.is_read) {
             reads_queue(node, &request, command);
         } else {
@@ -57,9 +74,9 @@ static void reject_writes(struct kvapp_node *node, int err, const char *sentence
 
 bool propose_is_drained(const struct kvapp_node *node)
 {
-    return pending_writes_empty(&node->pending_writes) &&
-           orphaned_writes_none(&node->orphaned_writes) && write_queue_size(&node->queue) == 0 &&
-           write_queue_scripts_size(&node->queue) == 0;
+    return pending_writes_empty(node->pending_writes) &&
+           orphaned_writes_none(node->orphaned_writes) && write_queue_size(node->queue) == 0 &&
+           write_queue_scripts_size(node->queue) == 0;
 }
 
 void propose_stop(struct kvapp_node *node)
@@ -67,14 +84,14 @@ void propose_stop(struct kvapp_node *node)
     struct request request;
     struct slice command;
     pending_writes_lose_leadership(node, 0);
-    orphaned_writes_expire(&node->orphaned_writes, UINT64_MAX);
+    orphaned_writes_expire(node->orphaned_writes, UINT64_MAX);
     fail_scripts(node, KV_ERR_STOPPED, NULL);
-    while (write_queue_peek(&node->queue, &request, &command)) {
-        write_queue_take(&node->queue);
+    while (write_queue_peek(node->queue, &request, &command)) {
+        write_queue_take(node->queue);
         request_fail(&request, KV_ERR_STOPPED, NULL);
     }
-    write_queue_tidy(&node->queue);
-    buf_done(&node->proposer.first_command);
+    write_queue_tidy(node->queue);
+    buf_done(&node->proposer->first_command);
 }
 
 /*
@@ -88,23 +105,23 @@ static uint64_t stage_expiry(struct kvapp_node *node, uint64_t first, uint64_t c
 {
     uint64_t expires_ms = least(kv_next_expiry(node_kv(node)), cluster_clock_entry_due_ms(node));
     if (expires_ms > time_ms || disk_full_expiry_us(node) > io_now_us(node->io) ||
-        node->proposer.purge_index > kv_applied_index(node_kv(node))) {
+        node->proposer->purge_index > kv_applied_index(node_kv(node))) {
         return 0;
     }
-    node->proposer.purge_index = first + count;
+    node->proposer->purge_index = first + count;
     if (count > 0 && expires_ms > kv_time_ms(node_kv(node))) {
-        node->proposer.purge_index = first;
+        node->proposer->purge_index = first;
         return 0;
     }
     disk_full_note_expiry(node);
-    stage_purge(node, node->proposer.purge_index, time_ms);
+    stage_purge(node, node->proposer->purge_index, time_ms);
     return 1;
 }
 
 uint64_t propose_expiry_us(struct kvapp_node *node)
 {
-    if (node->config.timing.paced || !node_leads(node) || node->proposer.holds_writes ||
-        node->proposer.purge_index > kv_applied_index(node_kv(node))) {
+    if (node->config.timing.paced || !node_leads(node) || node->proposer->holds_writes ||
+        node->proposer->purge_index > kv_applied_index(node_kv(node))) {
         return UINT64_MAX;
     }
     const uint64_t first_us = disk_full_expiry_us(node);
@@ -123,7 +140,7 @@ uint64_t propose_expiry_us(struct kvapp_node *node)
  */
 static bool waits_for_sizes(struct kvapp_node *node, uint64_t kept_max, uint64_t index)
 {
-    struct proposer *proposer = &node->proposer;
+    struct proposer *proposer = node->proposer;
     const uint64_t applied = kv_applied_index(node_kv(node));
     const bool are_known = !kv_is_suspended(node_kv(node)) &&
                            (applied >= proposer->write_index || applied + 1 == index);
@@ -164,7 +181,7 @@ static bool needs_no_entry(struct kvapp_node *node, const struct request *reques
         return true;
     }
     return stage_rejects_level(node, request, command) ||
-           quarantine_rejects(&node->quarantine, request, command) ||
+           quarantine_rejects(node->quarantine, request, command) ||
            user_changes_rejects(node, request, command) || clock_rejects(node, request, command) ||
            disk_full_rejects(node, request, command) ||
            memory_rejects_growth(&node->memory, request, growth_of(node, command, kept_max)) ||
@@ -176,10 +193,10 @@ static bool needs_no_entry(struct kvapp_node *node, const struct request *reques
 /* Nobody knows what scripts will write, so all of them wait while a cache makes room. */
 static bool may_run_scripts(struct kvapp_node *node)
 {
-    const size_t size = write_queue_scripts_size(&node->queue);
+    const size_t size = write_queue_scripts_size(node->queue);
     return size > 0 &&
-           (disk_is_full(&node->disk_full) || disk_full_has_room(&node->disk_full, SCRIPT_ROOM)) &&
-           (!eviction_is_active(&node->eviction) || node->shared.is_script_running ||
+           (disk_is_full(node->disk_full) || disk_full_has_room(node->disk_full, SCRIPT_ROOM)) &&
+           (!eviction_is_active(node->eviction) || node->shared.is_script_running ||
             eviction_admits_scripts(node, size));
 }
 
@@ -187,23 +204,23 @@ static bool may_run_scripts(struct kvapp_node *node)
 static bool peek_write(struct kvapp_node *node, struct request *ret_request,
                        struct slice *ret_command)
 {
-    if (write_queue_size(&node->queue) == 0) {
+    if (write_queue_size(node->queue) == 0) {
         waits_offer_expected(node);
     }
-    return write_queue_peek(&node->queue, ret_request, ret_command);
+    return write_queue_peek(node->queue, ret_request, ret_command);
 }
 
 bool submit_now_has_room(const struct kvapp_node *node)
 {
     enum { COMMAND_SIZE = 128 };
-    return node->proposer.duty_room.next_index < node->proposer.duty_room.end_index &&
-           disk_full_has_room(&node->disk_full, COMMAND_SIZE);
+    return node->proposer->duty_room.next_index < node->proposer->duty_room.end_index &&
+           disk_full_has_room(node->disk_full, COMMAND_SIZE);
 }
 
 uint64_t submit_now(struct request request, const struct command *command)
 {
     struct kvapp_node *node = request.caller->node;
-    struct duty_room *room = &node->proposer.duty_room;
+    struct duty_room *room = &node->proposer->duty_room;
     struct buf bytes = {0};
     CHECK(submit_now_has_room(node));
     command_encode(command, &bytes);
@@ -224,7 +241,7 @@ uint64_t submit_now(struct request request, const struct command *command)
 static uint64_t stage_duties(struct kvapp_node *node, uint64_t first, uint64_t room,
                              uint64_t time_ms)
 {
-    struct proposer *proposer = &node->proposer;
+    struct proposer *proposer = node->proposer;
     proposer->duty_room = (struct duty_room){first, first + room, time_ms};
     proposer->was_full = room == 0;
     features_stage(node);
@@ -236,8 +253,8 @@ static uint64_t stage_duties(struct kvapp_node *node, uint64_t first, uint64_t r
  * otherwise never get a turn: when writes fill every batch, or failovers interrupt every script. */
 static bool duties_come_first(struct kvapp_node *node)
 {
-    struct proposer *proposer = &node->proposer;
-    if (write_queue_scripts_size(&node->queue) > 0 &&
+    struct proposer *proposer = node->proposer;
+    if (write_queue_scripts_size(node->queue) > 0 &&
         proposer->scripts_term != raft_term(node->core.raft)) {
         proposer->scripts_term = raft_term(node->core.raft);
         return !node->shared.is_script_running;
@@ -270,26 +287,26 @@ static uint64_t stage_founding(struct kvapp_node *node, uint64_t index, uint64_t
 void propose_first(struct kvapp_node *node, const struct command *command)
 {
     CHECK(!propose_has_first(node));
-    command_encode(command, &node->proposer.first_command);
+    command_encode(command, &node->proposer->first_command);
     node->shared.more_work = true;
 }
 
 bool propose_has_first(const struct kvapp_node *node)
 {
-    return node->proposer.first_command.size > 0 ||
-           node->proposer.first_index > kv_applied_index(node_kv(node));
+    return node->proposer->first_command.size > 0 ||
+           node->proposer->first_index > kv_applied_index(node_kv(node));
 }
 
 /* Returns the number of staged entries. */
 static uint64_t stage_first(struct kvapp_node *node, uint64_t index, uint64_t time_ms)
 {
-    struct buf *command = &node->proposer.first_command;
-    if (command->size == 0 || !disk_full_has_room(&node->disk_full, command->size)) {
+    struct buf *command = &node->proposer->first_command;
+    if (command->size == 0 || !disk_full_has_room(node->disk_full, command->size)) {
         return 0;
     }
     stage_command(node, index, time_ms, buf_slice(command), slice_of(NULL, 0), NULL);
     buf_done(command);
-    node->proposer.first_index = index;
+    node->proposer->first_index = index;
     return 1;
 }
 
@@ -299,7 +316,7 @@ static struct slice command_to_log(struct kvapp_node *node, struct slice command
 {
     if (!command_opens_session(command) || node->level.used < LEVEL_SESSION_IDS ||
         MUTATION(index_as_session_id)) {
-        return held_replies_cut(waits_queue(&node->waits), command, scratch);
+        return held_replies_cut(waits_queue(node->waits), command, scratch);
     }
     const struct command open = command_open_session(io_random(node->io));
     buf_clear(scratch);
@@ -315,7 +332,7 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
     if (level_is_below_floor(node)) {
         return 0;
     }
-    if (node->proposer.holds_writes && !node->shared.is_script_running) {
+    if (node->proposer->holds_writes && !node->shared.is_script_running) {
         return room > 0 ? stage_first(node, first, time_ms) : 0;
     }
     if (founding_is_due(node) && !node->shared.is_script_running) {
@@ -332,14 +349,14 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
         return count;
     }
     /* After the scripts: they wait until all entries are applied, so a sweep would starve them. */
-    if (count < room && !node->proposer.holds_writes) {
+    if (count < room && !node->proposer->holds_writes) {
         count += stage_first(node, first + count, time_ms);
     }
     struct request request;
     struct slice command;
     struct buf scratch = {0};
     while (peek_write(node, &request, &command) &&
-           (!eviction_is_active(&node->eviction) || request.is_read ||
+           (!eviction_is_active(node->eviction) || request.is_read ||
             eviction_admits_write(node, command))) {
         const uint64_t kept_max = request.is_read ? 0 : kv_kept_size(NULL, command);
         if (kept_max > 0 && waits_for_sizes(node, kept_max, first + count)) {
@@ -347,7 +364,7 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
         }
         if (!needs_no_entry(node, &request, command, kept_max)) {
             if (count == room || level_is_rising(node) || founding_is_due(node) ||
-                !disk_full_has_room(&node->disk_full, command.size)) {
+                !disk_full_has_room(node->disk_full, command.size)) {
                 break;
             }
             const struct entry entry = {
@@ -360,11 +377,11 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
             budget.limits_held = request.takes_stream;
             budget.capacity = memory_logged_capacity(&node->memory);
             stage_request(node, entry, slice_of(NULL, 0), &request, &budget);
-            node->proposer.write_index = first + count;
-            node->proposer.kept_size += kept_max;
+            node->proposer->write_index = first + count;
+            node->proposer->kept_size += kept_max;
             count++;
         }
-        write_queue_take(&node->queue);
+        write_queue_take(node->queue);
     }
     buf_done(&scratch);
     count += stage_duties(node, first + count, room - count, time_ms);
@@ -377,31 +394,31 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
  * not: these run one turn a period, so a wait of a millisecond would last until the next turn. */
 static bool is_delayed(struct kvapp_node *node)
 {
-    struct write_delay *delay = write_queue_delay(&node->queue);
+    struct write_delay *delay = write_queue_delay(node->queue);
     const uint64_t now_us = io_now_us(node->io);
     if (node->core.commit_index == raft_last_index(node->core.raft)) {
         write_delay_batch_done(delay, now_us);
     }
-    size_t queued = write_queue_size(&node->queue) + write_queue_scripts_size(&node->queue);
+    size_t queued = write_queue_size(node->queue) + write_queue_scripts_size(node->queue);
     return !node->config.timing.paced && !node->shared.is_script_running && queued > 0 &&
            queued < BATCH_BYTES && write_delay_is_active(delay, now_us);
 }
 
 static void propose(struct kvapp_node *node)
 {
-    staging_begin_batch(&node->staging);
+    staging_begin_batch(node->staging);
     uint64_t room = raft_room(node->core.raft);
     uint64_t slots =
-        pending_writes_room(&node->pending_writes, raft_last_index(node->core.raft) + 1);
+        pending_writes_room(node->pending_writes, raft_last_index(node->core.raft) + 1);
     uint64_t count = stage_writes(node, room < slots ? room : slots);
     if (count == 0) {
         return;
     }
-    write_delay_batch_begun(write_queue_delay(&node->queue), io_now_us(node->io));
+    write_delay_batch_begun(write_queue_delay(node->queue), io_now_us(node->io));
     const struct raft_event event = {.type = RAFT_PROPOSED, .propose_count = count};
     CHECK(step_event(node, event) == 0);
-    reads_note_announced(&node->reads, node->core.commit_index); /* The appends carry it. */
-    const uint64_t submitted_us = staging_submitted_us(&node->staging);
+    reads_note_announced(node->reads, node->core.commit_index); /* The appends carry it. */
+    const uint64_t submitted_us = staging_submitted_us(node->staging);
     if (submitted_us != UINT64_MAX) { /* A client waits for it. */
         write_phases_proposed(node, submitted_us, count);
     }
@@ -417,8 +434,8 @@ static bool scripts_see_all(const struct kvapp_node *node)
 
 void propose_batch(struct kvapp_node *node)
 {
-    write_delay_clear_timer(write_queue_delay(&node->queue));
-    node->proposer.waits_for_sizes = false;
+    write_delay_clear_timer(write_queue_delay(node->queue));
+    node->proposer->waits_for_sizes = false;
     if (other_cluster_refuses_clients(node)) {
         char sentence[HEALTH_SENTENCE_SIZE];
         CHECK(other_cluster_explain(node, sentence));
@@ -433,13 +450,13 @@ void propose_batch(struct kvapp_node *node)
         reject_writes(node, KV_ERR_NOT_LEADER, NULL);
     } else if (dispute_is_open(node)) {
         reject_writes(node, KV_ERR_BUSY, dispute_sentence);
-    } else if (quarantine_is_held(&node->quarantine)) {
+    } else if (quarantine_is_held(node->quarantine)) {
         reject_writes(node, KV_ERR_BUSY,
                       "the leader is held at an entry that crashes servers: try again, or see "
                       "`kvapp client health`");
-    } else if ((node->proposer.holds_writes || !is_delayed(node)) &&
-               (write_queue_scripts_size(&node->queue) == 0 || scripts_see_all(node))) {
+    } else if ((node->proposer->holds_writes || !is_delayed(node)) &&
+               (write_queue_scripts_size(node->queue) == 0 || scripts_see_all(node))) {
         propose(node);
     }
-    write_queue_tidy(&node->queue);
+    write_queue_tidy(node->queue);
 }

@@ -2,7 +2,9 @@
 
 #include "base/mutation.h"
 #include "base/rules_lease.h"
+#include "cluster/known_members.h"
 #include "cluster/node.h"
+#include "cluster/reads/reads.h"
 #include "store/records/trust.h"
 #include "store/records/users.h"
 #include "store/slots/records.h"
@@ -21,11 +23,11 @@ bool user_changes_applied(struct kvapp_node *node, uint64_t index)
     const struct map *map = kv_map(node_kv(node));
     const uint64_t digest = users_digest(map);
     const uint64_t other_digest = kv_etcd_users_digest(map) + trust_digest(map);
-    if (digest == node->user_changes.digest && other_digest == node->user_changes.other_digest) {
+    if (digest == node->user_changes->digest && other_digest == node->user_changes->other_digest) {
         return false;
     }
-    node->user_changes.other_digest = other_digest;
-    node->user_changes.digest = digest;
+    node->user_changes->other_digest = other_digest;
+    node->user_changes->digest = digest;
     if (node->core.role == RAFT_LEADER) {
         reads_announce_commit(node, index);
     } else {
@@ -41,9 +43,9 @@ int user_changes_received(struct kvapp_node *node, uint64_t from, struct slice p
     const int err = users_applied_decode(payload, &index);
     for (size_t i = 0; err == 0 && i < membership->count; i++) {
         if (membership->members[i].id == from) {
-            node->user_changes.followers[i].id = from;
-            node->user_changes.followers[i].absent_ms = 0;
-            node->user_changes.followers[i].index = index;
+            node->user_changes->followers[i].id = from;
+            node->user_changes->followers[i].absent_ms = 0;
+            node->user_changes->followers[i].index = index;
         }
     }
     return err;
@@ -53,7 +55,7 @@ int user_changes_received(struct kvapp_node *node, uint64_t from, struct slice p
  * time counts only within one term. */
 static void watch_followers(struct kvapp_node *node)
 {
-    struct user_changes *changes = &node->user_changes;
+    struct user_changes *changes = node->user_changes;
     const struct raft_membership *membership = newest_members(node);
     const uint64_t term = raft_term(node->core.raft);
     for (size_t i = 0; i < membership->count; i++) {
@@ -78,8 +80,8 @@ static void watch_followers(struct kvapp_node *node)
 /* Whether the member at this place may serve clients by the rules that it has. */
 static bool may_have_lease(const struct kvapp_node *node, size_t place)
 {
-    const uint64_t id = node->user_changes.followers[place].id;
-    const uint64_t absent_ms = node->user_changes.followers[place].absent_ms;
+    const uint64_t id = node->user_changes->followers[place].id;
+    const uint64_t absent_ms = node->user_changes->followers[place].absent_ms;
     return id != node->config.id && !member_is_witness(node, id) &&
            (absent_ms == 0 || shared_now_ms(&node->shared) <
                                   absent_ms + rules_lease_ms(node->config.timing.heartbeat_ms));
@@ -87,7 +89,7 @@ static bool may_have_lease(const struct kvapp_node *node, size_t place)
 
 void user_changes_step(struct kvapp_node *node)
 {
-    struct user_changes *changes = &node->user_changes;
+    struct user_changes *changes = node->user_changes;
     const bool holds = !list_empty(&changes->held.all);
     if (holds || (node_leads(node) && (changes->digest != 0 || changes->other_digest != 0))) {
         watch_followers(node);
@@ -106,20 +108,20 @@ void user_changes_step(struct kvapp_node *node)
 
 void user_changes_stop(struct kvapp_node *node)
 {
-    held_replies_release(&node->user_changes.held, UINT64_MAX);
+    held_replies_release(&node->user_changes->held, UINT64_MAX);
 }
 
 static uint64_t own_digest(const struct kvapp_node *node)
 {
     const struct map *map = kv_map(node_kv(node));
-    return map == NULL ? node->user_changes.digest : users_digest(map);
+    return map == NULL ? node->user_changes->digest : users_digest(map);
 }
 
 bool user_changes_rejects(const struct kvapp_node *node, const struct request *request,
                           struct slice bytes)
 {
     struct command command;
-    if (!node->user_changes.has_initial_admin || own_digest(node) != 0 ||
+    if (!node->user_changes->has_initial_admin || own_digest(node) != 0 ||
         command_decode(bytes, &command) != 0 || !users_are_changed_by(&command) ||
         (command_is_call(command.operation) &&
          (command.number == INITADMIN_NUMBER || command.number == SHARD_NUMBER))) {

@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "cluster/node.h"
+#include "cluster/tls.h"
 #include "io/address.h"
 #include "wire/peer_frames/protections.h"
 
@@ -78,7 +79,7 @@ static void describe_tls(const struct kvapp_node *node, struct buf *out)
 {
     static const char *const names[] = {
         [KVAPP_TLS_OFF] = "off", [KVAPP_TLS_ALLOW] = "allow", [KVAPP_TLS_REQUIRE] = "require"};
-    buf_print(out, "%s", names[node->tls.mode]);
+    buf_print(out, "%s", names[node->tls->mode]);
 }
 
 static void describe_tls_clients(const struct kvapp_node *node, struct buf *out)
@@ -86,22 +87,22 @@ static void describe_tls_clients(const struct kvapp_node *node, struct buf *out)
     static const char *const names[] = {[IO_TLS_CLIENTS_IGNORED] = "ignored",
                                         [IO_TLS_CLIENTS_OPTIONAL] = "optional",
                                         [IO_TLS_CLIENTS_REQUIRED] = "required"};
-    if (node->tls.tls != NULL) {
-        buf_print(out, "%s", names[node->tls.clients]);
+    if (node->tls->tls != NULL) {
+        buf_print(out, "%s", names[node->tls->clients]);
     }
 }
 
 static void describe_tls_ca(const struct kvapp_node *node, struct buf *out)
 {
-    if (node->tls.tls == NULL) {
+    if (node->tls->tls == NULL) {
         return;
     }
-    if (node->tls.authorities == NULL) {
+    if (node->tls->authorities == NULL) {
         buf_print(out, "the system's trust store");
         return;
     }
     struct buf authorities = {0};
-    io_tls_list_authorities(node->tls.tls, &authorities);
+    io_tls_list_authorities(node->tls->tls, &authorities);
     put_sorted(&authorities, is_duplicate, out);
     buf_done(&authorities);
     abbreviate(out);
@@ -110,8 +111,8 @@ static void describe_tls_ca(const struct kvapp_node *node, struct buf *out)
 static void describe_tls_cert(const struct kvapp_node *node, struct buf *out)
 {
     struct buf names = {0};
-    if (node->tls.tls != NULL) {
-        io_tls_list_names(node->tls.tls, &names);
+    if (node->tls->tls != NULL) {
+        io_tls_list_names(node->tls->tls, &names);
     }
     if (names.size <= NAMES_SIZE_MAX) {
         put_sorted(&names, is_duplicate, out);

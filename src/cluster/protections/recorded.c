@@ -2,6 +2,7 @@
 
 #include "cluster/node.h"
 #include "cluster/protections/protections.h"
+#include "cluster/tls.h"
 
 #include <inttypes.h>
 
@@ -34,11 +35,11 @@ void recorded_describe(const struct kvapp_node *node, struct buf *out)
     const struct kvapp_settings *settings = node->options.settings;
     /* The audit log of an embedding program is a function, which no option can restore. */
     const bool has_audit = node->options.audit != NULL && settings != NULL;
-    if (node->tls.tls == NULL && !has_audit) {
+    if (node->tls->tls == NULL && !has_audit) {
         return;
     }
     buf_print(out, "cluster = %016" PRIx64 "\n", node->cluster_id);
-    if (node->tls.tls != NULL) {
+    if (node->tls->tls != NULL) {
         put_protection(node, "tls", out);
         put_protection(node, "tls-clients", out);
         put_protection(node, "tls-ca", out);

@@ -12,6 +12,8 @@
  * The server may be elected again, because its log is as good as any other, and then the timer
  * restarts. A cluster of one server cannot transfer leadership.
  */
+#include "cluster/known_members.h"
+#include "cluster/members/leadership_transfer.h"
 #include "cluster/node.h"
 #include "cluster/quarantine/voiding.h"
 
@@ -29,7 +31,7 @@ static bool transfer_to_witness(struct kvapp_node *node)
 
 static void transfer(struct kvapp_node *node)
 {
-    struct apply_stall *stall = &node->quarantine.stall;
+    struct apply_stall *stall = &node->quarantine->stall;
     if (transfer_to_witness(node) || leadership_transfer_to_any(node) == 0) {
         stall->asked_ms = shared_now_ms(&node->shared);
         TRACE(&node->trace, TRACE_WARN,
@@ -44,7 +46,7 @@ static void transfer(struct kvapp_node *node)
 static uint64_t limit_ms(const struct kvapp_node *node)
 {
     const uint64_t election_ms = node->config.timing.election_max_ms;
-    const uint64_t usual_ms = node->quarantine.stall.limit_ms;
+    const uint64_t usual_ms = node->quarantine->stall.limit_ms;
     return state_machine_lacks_memory(&node->machine) && election_ms < usual_ms ? election_ms
                                                                                 : usual_ms;
 }
@@ -81,11 +83,11 @@ static bool prepares_successor(const struct kvapp_node *node)
 
 void apply_stall_check(struct kvapp_node *node)
 {
-    struct apply_stall *stall = &node->quarantine.stall;
+    struct apply_stall *stall = &node->quarantine->stall;
     const uint64_t applied = kv_applied_index(node_kv(node));
     const uint64_t now_ms = shared_now_ms(&node->shared);
     if (node->core.role != RAFT_LEADER || applied >= node->core.commit_index ||
-        applied != stall->applied_index || is_busy(node) || node->quarantine.blocks_cluster ||
+        applied != stall->applied_index || is_busy(node) || node->quarantine->blocks_cluster ||
         prepares_successor(node)) {
         stall->applied_index = applied;
         stall->since_ms = now_ms;

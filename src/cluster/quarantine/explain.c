@@ -37,14 +37,14 @@ static const char *own_cause(const struct kvapp_node *node)
 {
     return crash_cause_text(state_machine_lacks_memory(&node->machine)
                                 ? CRASH_MEMORY
-                                : node->quarantine.record->entry.cause);
+                                : node->quarantine->record->entry.cause);
 }
 
 /* ---- the log ---- */
 
 void quarantine_log_crash(const struct kvapp_node *node)
 {
-    const struct crash *crash = &node->quarantine.record->last;
+    const struct crash *crash = &node->quarantine->record->last;
     char label[LABEL_TEXT_SIZE] = "a command";
     char place[48] = "a request that was not logged";
     if (crash->evidence.label.name[0] != '\0') {
@@ -64,7 +64,7 @@ void quarantine_log_held(const struct kvapp_node *node)
     TRACE(&node->trace, TRACE_ERROR,
           "quarantine: %s is held, because this server cannot apply it (%s). The server still "
           "votes and replicates; run `kvapp client health` for the next steps",
-          entry_text(&node->quarantine.held, entry), own_cause(node));
+          entry_text(&node->quarantine->held, entry), own_cause(node));
 }
 
 void quarantine_log_void(const struct kvapp_node *node, const struct logged_decision *logged,
@@ -104,12 +104,12 @@ static void write_doubt(const struct testimony *testimony, char ret_text[REMEDY_
 
 bool quarantine_explain_held(const struct kvapp_node *node, char ret_text[HEALTH_SENTENCE_SIZE])
 {
-    if (!quarantine_is_held(&node->quarantine)) {
+    if (!quarantine_is_held(node->quarantine)) {
         return false;
     }
-    const struct held_entry *held = &node->quarantine.held;
+    const struct held_entry *held = &node->quarantine->held;
     const struct logged_decision *hold = decisions_open_hold(
-        &node->quarantine.decisions, kv_applied_index(node_kv(node)), node->core.commit_index);
+        &node->quarantine->decisions, kv_applied_index(node_kv(node)), node->core.commit_index);
     const struct testimony testimony =
         voiding_testimony(node, held->index, hold == NULL ? 0 : hold->index);
     char entry[ENTRY_TEXT_SIZE];
@@ -119,7 +119,7 @@ bool quarantine_explain_held(const struct kvapp_node *node, char ret_text[HEALTH
         (void)snprintf(state, sizeof state, "node %" PRIu64 " has applied it",
                        testimony.applied_by);
         remedy = "the fault is local, and this server gets a snapshot from the leader";
-    } else if (held_entry_is_read(held) && !voiding_is_possible(&node->quarantine) &&
+    } else if (held_entry_is_read(held) && !voiding_is_possible(node->quarantine) &&
                quarantine_own_hold(node) != 0) {
         (void)snprintf(state, sizeof state, "it has no command that could be voided");
         remedy = "give the server more memory or another version of kvapp, or restore a backup";
@@ -181,7 +181,7 @@ void quarantine_remove_key(char *sentence)
 static void describe_plan(const struct kvapp_node *node, const struct testimony *testimony,
                           struct buf *text)
 {
-    const struct held_entry *held = &node->quarantine.held;
+    const struct held_entry *held = &node->quarantine->held;
     const struct decision *decision = &held->dependents.decision;
     char entry[ENTRY_TEXT_SIZE];
     buf_print(text, "held: %s\nto void:", entry_text(held, entry));
@@ -211,7 +211,7 @@ static void describe_plan(const struct kvapp_node *node, const struct testimony 
 int quarantine_plan_void(const struct kvapp_node *node, uint64_t index, bool force,
                          struct buf *text)
 {
-    const struct held_entry *held = &node->quarantine.held;
+    const struct held_entry *held = &node->quarantine->held;
     if (held->index == 0 && index > kv_applied_index(node_kv(node)) &&
         index <= raft_last_index(node->core.raft)) {
         buf_print(text, "the leader has not reached entry %" PRIu64 " yet: try again", index);
@@ -237,7 +237,7 @@ int quarantine_plan_void(const struct kvapp_node *node, uint64_t index, bool for
                   testimony.applied_by, held->index);
         return KV_ERR_REFUSED;
     }
-    if (!voiding_is_possible(&node->quarantine)) {
+    if (!voiding_is_possible(node->quarantine)) {
         buf_print(text, "entry %" PRIu64 " has no command, or is already void", held->index);
         return KV_ERR_REFUSED;
     }

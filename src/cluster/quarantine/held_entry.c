@@ -1,6 +1,7 @@
 #include "cluster/quarantine/held_entry.h"
 
 #include "cluster/node.h"
+#include "cluster/quarantine/quarantine.h"
 
 enum { READ_BYTES = 1024 * 1024 };
 
@@ -53,8 +54,8 @@ static void describe(struct quarantine *quarantine, const struct entry *entry)
 static void on_read(struct storage_read *read, int err, struct slice entries, uint64_t count,
                     const char *sentence)
 {
-    struct kvapp_node *node = CONTAINER_OF(read, struct kvapp_node, quarantine.held.read);
-    struct quarantine *quarantine = &node->quarantine;
+    struct kvapp_node *node = CONTAINER_OF(read, struct quarantine, held.read)->node;
+    struct quarantine *quarantine = node->quarantine;
     struct held_entry *held = &quarantine->held;
     held->is_reading = false;
     if (node->shared.state >= NODE_CLOSING || held->index <= raft_base_index(node->core.raft)) {
@@ -79,7 +80,7 @@ static void on_read(struct storage_read *read, int err, struct slice entries, ui
 
 void held_entry_step(struct kvapp_node *node, uint64_t index)
 {
-    struct held_entry *held = &node->quarantine.held;
+    struct held_entry *held = &node->quarantine->held;
     const struct core *core = &node->core;
     if (held->is_reading) {
         return;

@@ -4,6 +4,9 @@
  * restart or join learn them. A healthy cluster sends nothing.
  */
 #include "cluster/node.h"
+#include "cluster/quarantine/quarantine.h"
+#include "cluster/snapshots/catch_up.h"
+#include "cluster/snapshots/snapshots.h"
 #include "raft/repair.h"
 
 enum {
@@ -29,8 +32,9 @@ static bool is_recent(const struct kvapp_node *node, const struct heard_report *
 static const struct quarantine_report *find_heard(const struct kvapp_node *node, uint64_t id)
 {
     for (size_t i = 0; i < MEMBERS_MAX; i++) {
-        if (node->quarantine.reports[i].id == id && is_recent(node, &node->quarantine.reports[i])) {
-            return &node->quarantine.reports[i].report;
+        if (node->quarantine->reports[i].id == id &&
+            is_recent(node, &node->quarantine->reports[i])) {
+            return &node->quarantine->reports[i].report;
         }
     }
     return NULL;
@@ -46,7 +50,7 @@ bool quarantine_needs_decision(const struct kvapp_node *node)
 {
     const struct quarantine_report *leader = find_heard(node, node->core.leader);
     return (leader != NULL && leader->hold_index != 0 && !lacks_held_entry(node, leader)) ||
-           decisions_open_hold(&node->quarantine.decisions, kv_applied_index(node_kv(node)),
+           decisions_open_hold(&node->quarantine->decisions, kv_applied_index(node_kv(node)),
                                node->core.commit_index) != NULL;
 }
 
@@ -59,7 +63,7 @@ static uint64_t obeyed_hold(const struct kvapp_node *node, uint64_t applied)
         return leader->hold_index;
     }
     const struct logged_decision *hold =
-        decisions_open_hold(&node->quarantine.decisions, applied, node->core.commit_index);
+        decisions_open_hold(&node->quarantine->decisions, applied, node->core.commit_index);
     const bool obeys = hold != NULL && hold->index <= node->core.commit_index &&
                        hold->index <= raft_durable_index(node->core.raft) &&
                        (state_machine_paused_call(&node->machine) != STATE_CALL_APPLY ||
@@ -71,15 +75,15 @@ struct quarantine_report quarantine_own_report(const struct kvapp_node *node)
 {
     const uint64_t applied = kv_applied_index(node_kv(node));
     const uint64_t snapshot = storage_snapshot_newest(node->core.storage);
-    const uint64_t finished = node->quarantine.record->finished_index;
+    const uint64_t finished = node->quarantine->record->finished_index;
     /* The record keeps this doubt until the server has the cluster's feature level. */
-    const uint32_t resolved = node->quarantine.knows_own_past ? DOUBT_OWN : 0;
+    const uint32_t resolved = node->quarantine->knows_own_past ? DOUBT_OWN : 0;
     return (struct quarantine_report){
         .held_index = quarantine_own_hold(node),
         .applied_index = snapshot > applied ? snapshot : applied,
         .finished_index = snapshot > finished ? snapshot : finished,
         .hold_index = obeyed_hold(node, applied),
-        .doubts = (node->quarantine.record->doubts & ~resolved) |
+        .doubts = (node->quarantine->record->doubts & ~resolved) |
                   (snapshot > finished ? DOUBT_REMOVED : 0),
         .wants_snapshot = quarantine_wants_snapshot(node, UINT64_MAX) && snapshot <= applied,
     };
@@ -113,7 +117,7 @@ static void send_report(const struct shared *shared, uint64_t to,
 
 void quarantine_send_reports(struct kvapp_node *node)
 {
-    struct quarantine *quarantine = &node->quarantine;
+    struct quarantine *quarantine = node->quarantine;
     const struct shared *shared = &node->shared;
     const uint64_t now_ms = shared_now_ms(shared);
     const uint64_t since_ms = now_ms - quarantine->reported_ms;
@@ -155,9 +159,9 @@ static void remove_cleared(struct quarantine *quarantine)
 
 void quarantine_clear(struct kvapp_node *node, const struct evidence *evidence)
 {
-    evidence_add_to(evidence, &node->quarantine.cleared, io_wall_ms(node->io) + CLEARED_MS);
-    remove_cleared(&node->quarantine);
-    node->quarantine.reported_ms = 0;
+    evidence_add_to(evidence, &node->quarantine->cleared, io_wall_ms(node->io) + CLEARED_MS);
+    remove_cleared(node->quarantine);
+    node->quarantine->reported_ms = 0;
     quarantine_send_reports(node);
 }
 
@@ -204,14 +208,14 @@ int quarantine_received(struct kvapp_node *node, uint64_t from, struct slice pay
     if (err != 0) {
         return err;
     }
-    struct heard_report *member = slot_of(&node->quarantine, from);
+    struct heard_report *member = slot_of(node->quarantine, from);
     member->report = report;
     member->heard_ms = shared_now_ms(&node->shared);
     if (report.held_index != 0 || report.hold_index != 0) {
-        node->quarantine.asked_until_ms = member->heard_ms + valid_ms(node);
+        node->quarantine->asked_until_ms = member->heard_ms + valid_ms(node);
     }
-    suspects_learn(&node->quarantine.record->suspects, io_wall_ms(node->io), &report);
-    remove_cleared(&node->quarantine);
+    suspects_learn(&node->quarantine->record->suspects, io_wall_ms(node->io), &report);
+    remove_cleared(node->quarantine);
     return 0;
 }
 
@@ -229,7 +233,7 @@ void quarantine_offer_snapshots(struct kvapp_node *node)
 {
     const uint64_t now_ms = shared_now_ms(&node->shared);
     for (size_t i = 0; i < MEMBERS_MAX; i++) {
-        struct heard_report *member = &node->quarantine.reports[i];
+        struct heard_report *member = &node->quarantine->reports[i];
         if (is_recent(node, member) && member->report.wants_snapshot &&
             now_ms >= member->snapshot_ms &&
             (!node->config.is_witness || quarantine_has_snapshot_for(node, member->id)) &&

@@ -4,7 +4,9 @@
 #include "cluster/node.h"
 #include "cluster/quarantine/explain.h"
 #include "cluster/quarantine/voiding.h"
+#include "cluster/snapshots/compaction.h"
 #include "log/data_dir.h"
+#include "log/snapshot.h"
 
 #include <inttypes.h>
 
@@ -21,15 +23,15 @@ STATIC_CHECK(sizeof(struct crash_record) <= RECORD_SIZE, "the record is one page
 
 static void use_record(struct kvapp_node *node, struct crash_record *record)
 {
-    node->quarantine.record = record;
+    node->quarantine->record = record;
     state_machine_use_record(&node->machine, record);
 }
 
 void quarantine_init(struct kvapp_node *node)
 {
-    node->core.decisions = &node->quarantine.decisions;
-    use_record(node, &node->quarantine.private_record);
-    node->quarantine.starved_ms = STARVED_MS;
+    node->core.decisions = &node->quarantine->decisions;
+    use_record(node, &node->quarantine->private_record);
+    node->quarantine->starved_ms = STARVED_MS;
 }
 
 static uint64_t environment_of(const struct shared *shared)
@@ -46,7 +48,7 @@ static uint64_t environment_of(const struct shared *shared)
 /* Returns the record's owner, or 0 if the record will not outlive this process. */
 static uint64_t map_record(struct kvapp_node *node, const struct storage_recovered *recovered)
 {
-    struct quarantine *quarantine = &node->quarantine;
+    struct quarantine *quarantine = node->quarantine;
     struct buf path = {0};
     buf_print(&path, "%s/%s", recovered->path, CRASH_RECORD_NAME);
     buf_put_u8(&path, '\0');
@@ -67,7 +69,7 @@ static uint64_t map_record(struct kvapp_node *node, const struct storage_recover
 
 int quarantine_start(struct kvapp_node *node, const struct storage_recovered *recovered)
 {
-    struct quarantine *quarantine = &node->quarantine;
+    struct quarantine *quarantine = node->quarantine;
     const struct crash_record_start start = {
         .owner = map_record(node, recovered),
         .environment = environment_of(&node->shared),
@@ -114,19 +116,19 @@ void quarantine_stop(struct quarantine *quarantine)
 
 void quarantine_done(struct kvapp_node *node)
 {
-    watchdog_stop(&node->quarantine.watchdog);
-    use_record(node, &node->quarantine.private_record);
-    if (node->quarantine.mapping.bytes != NULL) {
-        io_unmap(node->io, &node->quarantine.mapping);
+    watchdog_stop(&node->quarantine->watchdog);
+    use_record(node, &node->quarantine->private_record);
+    if (node->quarantine->mapping.bytes != NULL) {
+        io_unmap(node->io, &node->quarantine->mapping);
     }
-    decisions_done(&node->quarantine.decisions);
+    decisions_done(&node->quarantine->decisions);
 }
 
 void quarantine_on_death(struct kvapp_node *node, enum crash_cause cause,
                          const struct evidence *evidence)
 {
-    crash_record_add_death(node->quarantine.record, cause, evidence, io_wall_ms(node->io));
-    quarantine_send_warning(node, &node->quarantine.record->suspects);
+    crash_record_add_death(node->quarantine->record, cause, evidence, io_wall_ms(node->io));
+    quarantine_send_warning(node, &node->quarantine->record->suspects);
 }
 
 /* ---- the next entry ---- */
@@ -138,19 +140,19 @@ static uint64_t next_index(const struct kvapp_node *node)
 
 static struct logged_decision *find_void(const struct kvapp_node *node, uint64_t index)
 {
-    return decisions_find_void(&node->quarantine.decisions, index, node->core.commit_index);
+    return decisions_find_void(&node->quarantine->decisions, index, node->core.commit_index);
 }
 
 static bool is_under_hold(const struct kvapp_node *node, uint64_t index)
 {
     const struct logged_decision *hold =
-        decisions_open_hold(&node->quarantine.decisions, index - 1, node->core.commit_index);
+        decisions_open_hold(&node->quarantine->decisions, index - 1, node->core.commit_index);
     return hold != NULL && decision_subject(hold) <= index;
 }
 
 static bool has_crashed_in(const struct kvapp_node *node, uint64_t index)
 {
-    const struct crash_record *record = node->quarantine.record;
+    const struct crash_record *record = node->quarantine->record;
     return crash_record_held_index(record) == index &&
            (record->entry.is_void || find_void(node, index) == NULL);
 }
@@ -161,9 +163,9 @@ static bool is_starved(const struct kvapp_node *node)
     const struct state_machine *machine = &node->machine;
     return state_machine_paused_call(machine) == STATE_CALL_APPLY &&
            state_machine_lacks_memory(machine) &&
-           state_machine_entry_index(machine) > node->quarantine.record->finished_index &&
+           state_machine_entry_index(machine) > node->quarantine->record->finished_index &&
            shared_now_ms(&node->shared) - state_machine_missing_since_ms(machine) >=
-               node->quarantine.starved_ms;
+               node->quarantine->starved_ms;
 }
 
 uint64_t quarantine_own_hold(const struct kvapp_node *node)
@@ -176,7 +178,7 @@ uint64_t quarantine_own_hold(const struct kvapp_node *node)
 static bool has_diverged(struct kvapp_node *node, uint64_t applied)
 {
     const struct logged_decision *pending =
-        decisions_pending_void(&node->quarantine.decisions, applied, node->core.commit_index);
+        decisions_pending_void(&node->quarantine->decisions, applied, node->core.commit_index);
     if (pending == NULL || pending->is_obeyed) {
         return false;
     }
@@ -202,23 +204,23 @@ bool quarantine_skips(struct kvapp_node *node, const struct entry *entry)
     if (decision == NULL) {
         return false;
     }
-    struct crash *crash = &node->quarantine.record->entry;
+    struct crash *crash = &node->quarantine->record->entry;
     if (crash->evidence.index == entry->index && !crash->is_void) {
         *crash = (struct crash){.evidence.index = entry->index, .is_void = true};
     }
-    const bool is_new = entry->index > node->quarantine.record->finished_index;
+    const bool is_new = entry->index > node->quarantine->record->finished_index;
     if (entry->index == decision_subject(decision)) {
         decision->is_obeyed = true;
         quarantine_log_void(node, decision, is_new);
     }
     const bool has_command = entry_command(entry->kind, entry->payload).size > 0;
-    node->quarantine.voided_count += has_command && is_new;
+    node->quarantine->voided_count += has_command && is_new;
     return has_command;
 }
 
 bool quarantine_allows_snapshot(const struct kvapp_node *node)
 {
-    return decisions_pending_void(&node->quarantine.decisions, next_index(node) - 1, UINT64_MAX) ==
+    return decisions_pending_void(&node->quarantine->decisions, next_index(node) - 1, UINT64_MAX) ==
            NULL;
 }
 
@@ -226,13 +228,13 @@ bool quarantine_allows_snapshot(const struct kvapp_node *node)
 
 static void doubt_removed(struct kvapp_node *node)
 {
-    node->quarantine.record->doubts |= DOUBT_REMOVED;
-    node->quarantine.removal_ms = shared_now_ms(&node->shared);
+    node->quarantine->record->doubts |= DOUBT_REMOVED;
+    node->quarantine->removal_ms = shared_now_ms(&node->shared);
 }
 
 void quarantine_note_membership(struct kvapp_node *node, uint64_t index)
 {
-    if (index <= node->quarantine.record->finished_index) {
+    if (index <= node->quarantine->record->finished_index) {
         return;
     }
     const struct raft_membership *before = raft_membership_at(node->core.raft, index - 1);
@@ -255,7 +257,7 @@ void quarantine_note_membership(struct kvapp_node *node, uint64_t index)
  */
 static void update_own_doubt(struct kvapp_node *node)
 {
-    struct quarantine *quarantine = &node->quarantine;
+    struct quarantine *quarantine = node->quarantine;
     struct crash_record *record = quarantine->record;
     if (!quarantine->knows_own_past && node->shared.fresh_ms != UINT64_MAX) {
         record->finished_index = larger(record->finished_index, node->shared.fresh_index);
@@ -268,7 +270,7 @@ static void update_own_doubt(struct kvapp_node *node)
 
 static void update_doubts(struct kvapp_node *node)
 {
-    struct crash_record *record = node->quarantine.record;
+    struct crash_record *record = node->quarantine->record;
     const uint64_t applied = next_index(node) - 1;
     if (applied > record->finished_index) { /* A snapshot was loaded, which may hide a removal. */
         doubt_removed(node);
@@ -279,7 +281,7 @@ static void update_doubts(struct kvapp_node *node)
         return;
     }
     update_own_doubt(node);
-    if (fresh_ms != UINT64_MAX && fresh_ms > node->quarantine.removal_ms) {
+    if (fresh_ms != UINT64_MAX && fresh_ms > node->quarantine->removal_ms) {
         record->doubts &= ~(uint32_t)DOUBT_REMOVED;
     }
 }
@@ -290,15 +292,15 @@ static void update_doubts(struct kvapp_node *node)
 static void abandon_starved_entry(struct kvapp_node *node)
 {
     const struct logged_decision *hold =
-        decisions_open_hold(&node->quarantine.decisions, next_index(node) - 1, UINT64_MAX);
+        decisions_open_hold(&node->quarantine->decisions, next_index(node) - 1, UINT64_MAX);
     if (hold == NULL || decision_subject(hold) != next_index(node) ||
         hold->index > raft_durable_index(node->core.raft) || node->shared.stopped_err != 0) {
         return;
     }
     const struct evidence evidence = watchdog_paused_evidence(node);
-    crash_record_add_death(node->quarantine.record, CRASH_MEMORY, &evidence, io_wall_ms(node->io));
-    crash_record_hold(node->quarantine.record);
-    node->quarantine.record->environment = environment_of(&node->shared); /* Limits may change. */
+    crash_record_add_death(node->quarantine->record, CRASH_MEMORY, &evidence, io_wall_ms(node->io));
+    crash_record_hold(node->quarantine->record);
+    node->quarantine->record->environment = environment_of(&node->shared); /* Limits may change. */
     shared_stop(&node->shared, KV_ERR_NO_MEMORY,
                 "a majority of the servers do not have enough memory for entry %" PRIu64
                 ": this server is shutting down, so that the entry can be voided after its restart",
@@ -320,7 +322,7 @@ static void use_snapshot(struct kvapp_node *node)
 
 static void step_held(struct kvapp_node *node)
 {
-    struct quarantine *quarantine = &node->quarantine;
+    struct quarantine *quarantine = node->quarantine;
     const uint64_t index = next_index(node);
     struct crash *crash = &quarantine->record->entry;
     if (crash->evidence.index < index) {
@@ -352,23 +354,23 @@ static void step_held(struct kvapp_node *node)
 
 static void step_periodic(struct kvapp_node *node)
 {
-    struct crash_record *record = node->quarantine.record;
+    struct crash_record *record = node->quarantine->record;
     const uint64_t wall_ms = io_wall_ms(node->io);
-    node->quarantine.periodic_ms = shared_now_ms(&node->shared) + PERIOD_MS;
-    const struct held_entry *held = &node->quarantine.held;
+    node->quarantine->periodic_ms = shared_now_ms(&node->shared) + PERIOD_MS;
+    const struct held_entry *held = &node->quarantine->held;
     if (held_entry_is_read(held) && has_crashed_in(node, held->index) &&
         held->index > record->finished_index) {
         /* The time counts from the VOID. */
         evidence_add_to(&held->evidence, &record->suspects, wall_ms + SUSPECT_MS);
     }
     suspects_expire(&record->suspects, wall_ms);
-    suspects_expire(&node->quarantine.cleared, wall_ms);
-    record->oom_kills = node->quarantine.watchdog.is_started ? io_oom_kills() : 0;
+    suspects_expire(&node->quarantine->cleared, wall_ms);
+    record->oom_kills = node->quarantine->watchdog.is_started ? io_oom_kills() : 0;
 }
 
 void quarantine_step(struct kvapp_node *node)
 {
-    struct quarantine *quarantine = &node->quarantine;
+    struct quarantine *quarantine = node->quarantine;
     struct crash_record *record = quarantine->record;
     const uint64_t now_ms = shared_now_ms(&node->shared);
     quarantine->watchdog.turn_ms = 0;
@@ -391,7 +393,7 @@ void quarantine_step(struct kvapp_node *node)
 
 void quarantine_step_witness(struct kvapp_node *node)
 {
-    struct quarantine *quarantine = &node->quarantine;
+    struct quarantine *quarantine = node->quarantine;
     if (has_diverged(node, storage_snapshot_newest(node->core.storage))) {
         return;
     }

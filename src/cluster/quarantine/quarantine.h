@@ -30,6 +30,7 @@ struct apply_stall {
 };
 
 struct quarantine {
+    struct kvapp_node *node;
     struct crash_record *record; /* `private_record` until the file is mapped, or if that fails */
     struct crash_record private_record;
     struct io_mapping mapping;

@@ -1,8 +1,12 @@
 #include "cluster/quarantine/voiding.h"
 
 #include "base/mutation.h"
+#include "cluster/cluster_clock.h"
+#include "cluster/disk/disk_full.h"
+#include "cluster/known_members.h"
 #include "cluster/node.h"
 #include "cluster/quarantine/explain.h"
+#include "wire/native_frames/admin.h"
 
 #include <inttypes.h>
 
@@ -94,7 +98,7 @@ static void propose(struct kvapp_node *node, const struct decision *decision)
 {
     struct buf payload = {0};
     decision_encode(decision, &payload);
-    if (raft_room(node->core.raft) > 0 && disk_full_has_room(&node->disk_full, payload.size)) {
+    if (raft_room(node->core.raft) > 0 && disk_full_has_room(node->disk_full, payload.size)) {
         const struct entry entry = {
             .index = raft_last_index(node->core.raft) + 1,
             .term = raft_term(node->core.raft),
@@ -103,8 +107,8 @@ static void propose(struct kvapp_node *node, const struct decision *decision)
             .payload = buf_slice(&payload),
         };
         storage_append(node->core.storage, &entry);
-        disk_full_staged(&node->disk_full, payload.size);
-        CHECK(decisions_add(&node->quarantine.decisions, entry.index, entry.payload) == 0);
+        disk_full_staged(node->disk_full, payload.size);
+        CHECK(decisions_add(&node->quarantine->decisions, entry.index, entry.payload) == 0);
         CHECK(step_event(node, (struct raft_event){.type = RAFT_PROPOSED, .propose_count = 1}) ==
               0);
         TRACE(&node->trace, TRACE_INFO,
@@ -125,10 +129,10 @@ static void propose_range(struct kvapp_node *node, enum decision_kind kind, uint
  * writes, so it is as small as possible. */
 static void end_hold(struct kvapp_node *node, const struct logged_decision *hold)
 {
-    const struct held_entry *held = &node->quarantine.held;
+    const struct held_entry *held = &node->quarantine->held;
     const uint64_t index = decision_subject(hold);
     const struct testimony testimony = voiding_testimony(node, index, hold->index);
-    const bool is_forced = node->quarantine.forced_index == index;
+    const bool is_forced = node->quarantine->forced_index == index;
     const bool all_obey = testimony.lacks_hold == 0;
     const bool has_recovered =
         !testimony_is_proof(&testimony) && !is_majority_held(node, index, true);
@@ -144,7 +148,7 @@ static void end_hold(struct kvapp_node *node, const struct logged_decision *hold
 
 void voiding_step(struct kvapp_node *node)
 {
-    const struct quarantine *quarantine = &node->quarantine;
+    const struct quarantine *quarantine = node->quarantine;
     const struct logged_decision *hold =
         decisions_open_hold(&quarantine->decisions, kv_applied_index(node_kv(node)), UINT64_MAX);
     if (hold != NULL) {
@@ -181,7 +185,7 @@ static const struct logged_decision *void_of(const struct quarantine *quarantine
 bool quarantine_serve_void(struct kvapp_node *node, const struct admin_request *request,
                            int *ret_status, struct buf *text)
 {
-    const struct logged_decision *logged = void_of(&node->quarantine, request->target);
+    const struct logged_decision *logged = void_of(node->quarantine, request->target);
     if (logged != NULL) {
         *ret_status = 0;
         buf_print(text, "entry %" PRIu64 " is void", request->target);
@@ -191,8 +195,9 @@ bool quarantine_serve_void(struct kvapp_node *node, const struct admin_request *
     if (*ret_status == KV_ERR_BUSY) {
         /* The leader must also read its own HOLD. If the request lapsed meanwhile, the leader would
          * release an entry that was applied before, and start over forever. */
-        if (request->force && !request->dry_run && node->quarantine.held.index == request->target) {
-            node->quarantine.forced_index = request->target;
+        if (request->force && !request->dry_run &&
+            node->quarantine->held.index == request->target) {
+            node->quarantine->forced_index = request->target;
         }
         return false;
     }
@@ -200,6 +205,6 @@ bool quarantine_serve_void(struct kvapp_node *node, const struct admin_request *
         return true;
     }
     buf_clear(text);
-    node->quarantine.forced_index = request->target;
+    node->quarantine->forced_index = request->target;
     return false;
 }

@@ -1,6 +1,7 @@
 #include "cluster/quarantine/watchdog.h"
 
 #include "cluster/node.h"
+#include "cluster/quarantine/quarantine.h"
 #include "store/encoding/command_row.h"
 
 #include <signal.h>
@@ -62,7 +63,7 @@ static struct evidence present_evidence(const struct kvapp_node *node)
 /* Whether the present call has taken about half of the memory that the kernel had left. */
 static bool exhausts_memory(struct kvapp_node *node, bool is_first_tick)
 {
-    struct watchdog *watchdog = &node->quarantine.watchdog;
+    struct watchdog *watchdog = &node->quarantine->watchdog;
     const uint64_t resident = io_resident_bytes();
     if (is_first_tick || resident < watchdog->resident_before) {
         watchdog->resident_before = resident;
@@ -86,7 +87,7 @@ static bool exhausts_memory(struct kvapp_node *node, bool is_first_tick)
  * out and retry before the watchdog fires. */
 static void raise_alarm(struct kvapp_node *node)
 {
-    struct watchdog *watchdog = &node->quarantine.watchdog;
+    struct watchdog *watchdog = &node->quarantine->watchdog;
     if (watchdog->is_alarmed || !is_in_machine(node)) {
         return;
     }
@@ -97,27 +98,27 @@ static void raise_alarm(struct kvapp_node *node)
         evidence_add_to(&watchdog->alarm, &suspects, io_wall_ms(node->io) + WARNING_MS);
         quarantine_send_warning(node, &suspects);
     } else {
-        io_mapping_seal(&node->quarantine.mapping, SEAL_WAIT_MS);
+        io_mapping_seal(&node->quarantine->mapping, SEAL_WAIT_MS);
     }
 }
 
 bool watchdog_end_alarm(struct kvapp_node *node)
 {
-    node->quarantine.record->has_sample = false;
+    node->quarantine->record->has_sample = false;
     if (state_machine_is_query(&node->machine)) {
-        node->quarantine.record->request = (struct crash){0};
-        quarantine_clear(node, &node->quarantine.watchdog.alarm);
-    } else if (!io_mapping_unseal(&node->quarantine.mapping, 1)) {
+        node->quarantine->record->request = (struct crash){0};
+        quarantine_clear(node, &node->quarantine->watchdog.alarm);
+    } else if (!io_mapping_unseal(&node->quarantine->mapping, 1)) {
         return false;
     }
-    node->quarantine.watchdog.is_alarmed = false;
+    node->quarantine->watchdog.is_alarmed = false;
     return true;
 }
 
 static const char *on_tick(struct io_guard *guard, uint32_t ms, bool is_blocked)
 {
-    struct kvapp_node *node = CONTAINER_OF(guard, struct kvapp_node, quarantine.watchdog.guard);
-    struct quarantine *quarantine = &node->quarantine;
+    struct kvapp_node *node = CONTAINER_OF(guard, struct quarantine, watchdog.guard)->node;
+    struct quarantine *quarantine = node->quarantine;
     struct watchdog *watchdog = &quarantine->watchdog;
     struct pauser *pauser = pausing.pauser;
     /* Outside the state machine and scripts, a command may sleep on purpose: DEBUG SLEEP. */
@@ -159,8 +160,8 @@ static const char *on_tick(struct io_guard *guard, uint32_t ms, bool is_blocked)
 
 static void on_fault(struct io_guard *guard, int number)
 {
-    struct kvapp_node *node = CONTAINER_OF(guard, struct kvapp_node, quarantine.watchdog.guard);
-    struct quarantine *quarantine = &node->quarantine;
+    struct kvapp_node *node = CONTAINER_OF(guard, struct quarantine, watchdog.guard)->node;
+    struct quarantine *quarantine = node->quarantine;
     quarantine->record->has_sample = false;
     if (is_executing(node)) {
         const struct evidence evidence = present_evidence(node);
@@ -178,7 +179,7 @@ static void on_fault(struct io_guard *guard, int number)
 
 void watchdog_start(struct kvapp_node *node)
 {
-    struct watchdog *watchdog = &node->quarantine.watchdog;
+    struct watchdog *watchdog = &node->quarantine->watchdog;
     watchdog->guard = (struct io_guard){.on_tick = on_tick, .on_fault = on_fault};
     const struct kvapp_node_options *options = &node->options;
     watchdog->is_strict = options->watchdog_ms < least(DEFAULT_MS, options->command_time_limit_ms);

@@ -18,6 +18,7 @@
 #include "base/mutation.h"
 #include "cluster/copied_directory.h"
 #include "cluster/node.h"
+#include "cluster/reads/reads.h"
 
 /* bytes of one turn's questions; followers repeat dropped ones */
 enum { QUESTIONS_SIZE_MAX = 96 * 1024 };
@@ -28,7 +29,7 @@ int read_index_take_request(struct kvapp_node *node, uint64_t from, struct slice
 {
     struct read_index_request request;
     const int err = read_index_request_decode(payload, &request);
-    struct buf *questions = &node->reads.asked[READ_REMOTE];
+    struct buf *questions = &node->reads->asked[READ_REMOTE];
     if (err == 0 && questions->size < QUESTIONS_SIZE_MAX) {
         buf_put_u64(questions, from);
         buf_put_u64(questions, request.tag);
@@ -57,19 +58,19 @@ static void move_confirmed(const struct raft *raft, struct buf *questions, uint6
 
 void read_index_take_confirmed(struct kvapp_node *node, struct buf *confirmed)
 {
-    for (struct list *at = node->reads.waiting.next; at != &node->reads.waiting; at = at->next) {
+    for (struct list *at = node->reads->waiting.next; at != &node->reads->waiting; at = at->next) {
         struct read_batch *batch = CONTAINER_OF(at, struct read_batch, link);
         if (batch->kind == READ_REMOTE && batch->index == 0) {
             move_confirmed(node->core.raft, &batch->bytes, batch->tag, confirmed);
         }
     }
-    move_confirmed(node->core.raft, &node->reads.asked[READ_REMOTE], 0, confirmed);
+    move_confirmed(node->core.raft, &node->reads->asked[READ_REMOTE], 0, confirmed);
 }
 
 /* Gives the read index to all batches up to the tag. */
 static void release(struct kvapp_node *node, uint64_t tag, uint64_t index)
 {
-    for (struct list *at = node->reads.waiting.next; at != &node->reads.waiting; at = at->next) {
+    for (struct list *at = node->reads->waiting.next; at != &node->reads->waiting; at = at->next) {
         struct read_batch *batch = CONTAINER_OF(at, struct read_batch, link);
         if (batch->tag > tag) {
             break;
@@ -83,7 +84,7 @@ static void release(struct kvapp_node *node, uint64_t tag, uint64_t index)
 
 int read_index_take_response(struct kvapp_node *node, uint64_t from, struct slice payload)
 {
-    struct reads *reads = &node->reads;
+    struct reads *reads = node->reads;
     struct read_index_response response;
     const int err = read_index_response_decode(payload, &response);
     if (err != 0 || response.tag < reads->first_tag || response.tag >= reads->next_tag) {
@@ -100,7 +101,7 @@ int read_index_take_response(struct kvapp_node *node, uint64_t from, struct slic
 
 void read_index_ask(struct kvapp_node *node, uint64_t tag)
 {
-    struct reads *reads = &node->reads;
+    struct reads *reads = node->reads;
     uint64_t now_ms = shared_now_ms(&node->shared);
     bool asked = reads->sent_tag == tag && reads->sent_to == node->core.leader;
     if (node->core.leader == 0 || (asked && now_ms < reads->retry_ms)) {
@@ -136,17 +137,17 @@ void read_index_answer(struct kvapp_node *node, const struct buf *questions, uin
 
 void reads_announce_commit(struct kvapp_node *node, uint64_t index)
 {
-    if (node->core.role == RAFT_LEADER && index > node->reads.announced_index &&
+    if (node->core.role == RAFT_LEADER && index > node->reads->announced_index &&
         !MUTATION(wait_for_heartbeat)) {
-        node->reads.urgent_index = index;
+        node->reads->urgent_index = index;
         node->shared.more_work = true;
     }
 }
 
 void reads_send_commit(struct kvapp_node *node)
 {
-    if (node->reads.urgent_index > node->reads.announced_index) {
-        node->reads.announced_index = node->core.commit_index;
+    if (node->reads->urgent_index > node->reads->announced_index) {
+        node->reads->announced_index = node->core.commit_index;
         /* inputs_time ran before in this turn, so the core still leads. */
         CHECK(step_event(node, (struct raft_event){.type = RAFT_HEARTBEAT_ASKED}) == 0);
     }

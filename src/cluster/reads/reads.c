@@ -15,11 +15,16 @@
  * A recent message from the leader would not prove the age: it may have been delayed, or the leader
  * deposed. A leader reports an age too, since it may have lost its role without knowing.
  */
-#include "cluster/node.h"
+#include "cluster/reads/reads.h"
 
 #include "base/memory.h"
 #include "base/mutation.h"
 #include "base/rules_lease.h"
+#include "cluster/cluster_clock.h"
+#include "cluster/disk/disk_full.h"
+#include "cluster/known_members.h"
+#include "cluster/members/membership.h"
+#include "cluster/node.h"
 #include "store/records/users.h"
 
 #include <stdlib.h>
@@ -67,7 +72,7 @@ void reads_done(struct reads *reads)
 /* Whether no client's read is open. Empty batches and questions of followers do not count. */
 bool reads_none(const struct kvapp_node *node)
 {
-    const struct reads *reads = &node->reads;
+    const struct reads *reads = node->reads;
     if (reads->answered < reads->answering.size || reads->resumed.size > 0 ||
         reads->starved.queue.size > 0) {
         return false;
@@ -126,10 +131,10 @@ void reads_queue(struct kvapp_node *node, const struct request *request, struct 
 {
     const enum read_kind kind = reads_kind(node, request->reads);
     if (kind == READ_LEADER || kind == READ_LINEARIZABLE) {
-        read_delay_add_client(&node->reads.delay, io_now_us(node->io),
+        read_delay_add_client(&node->reads->delay, io_now_us(node->io),
                               &request->caller->read_delay);
     }
-    request_append(&node->reads.asked[kind], request, command);
+    request_append(&node->reads->asked[kind], request, command);
 }
 
 /* The reads of a caller must see its earlier writes. Returns the highest log index of such a write
@@ -154,12 +159,12 @@ static uint64_t newest_write(const struct buf *records)
 static struct read_batch *make_batch(struct kvapp_node *node, enum read_kind kind,
                                      struct buf *bytes)
 {
-    struct read_batch *batch = take_spare(&node->reads);
+    struct read_batch *batch = take_spare(node->reads);
     struct buf empty = batch->bytes;
     batch->bytes = *bytes;
     *bytes = empty;
     batch->kind = kind;
-    batch->tag = node->reads.next_tag++;
+    batch->tag = node->reads->next_tag++;
     batch->index = 0;
     batch->time_ms = 0;
     batch->leaderless_failed = false;
@@ -168,13 +173,13 @@ static struct read_batch *make_batch(struct kvapp_node *node, enum read_kind kin
     batch->asked_ms = shared_now_ms(&node->shared);
     batch->deadline_ms = batch->asked_ms + REQUEST_TIMEOUT_MS;
     batch->busy_ms = state_machine_busy_ms(&node->machine);
-    list_push(&node->reads.waiting, &batch->link);
+    list_push(&node->reads->waiting, &batch->link);
     return batch;
 }
 
 static struct read_batch *begin_batch(struct kvapp_node *node, enum read_kind kind)
 {
-    return make_batch(node, kind, &node->reads.asked[kind]);
+    return make_batch(node, kind, &node->reads->asked[kind]);
 }
 
 /* Returns the newest tag of a batch that has no read index yet; 0: there is none. */
@@ -199,7 +204,7 @@ static bool needs_rules_lease(const struct kvapp_node *node)
 /* Whether to begin an empty batch now, which finds out how new the state is. */
 static bool refresh_is_due(struct kvapp_node *node)
 {
-    struct reads *reads = &node->reads;
+    struct reads *reads = node->reads;
     uint64_t now_ms = shared_now_ms(&node->shared);
     if (node->shared.state != NODE_SERVING || node->core.leader == 0 ||
         newest_waiting(reads) != 0) {
@@ -222,7 +227,7 @@ static void begin_batches(struct kvapp_node *node)
 {
     static const enum read_kind kinds[] = {READ_LEADER, READ_LINEARIZABLE, READ_REMOTE};
     for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
-        if (node->reads.asked[kinds[i]].size > 0) {
+        if (node->reads->asked[kinds[i]].size > 0) {
             (void)begin_batch(node, kinds[i]);
         }
     }
@@ -265,7 +270,7 @@ static void set_index(struct kvapp_node *node, struct read_batch *batch, uint64_
     batch->time_ms = cluster_clock_now_ms(node);
     uint64_t write = batch->kind == READ_REMOTE ? 0 : newest_write(&batch->bytes);
     if (write > index) {
-        split_off_late(&node->reads, batch, index)->index = write;
+        split_off_late(node->reads, batch, index)->index = write;
     }
 }
 
@@ -287,7 +292,7 @@ static bool is_ready(const struct kvapp_node *node, const struct read_batch *bat
  * reads. */
 static void use_lease(struct kvapp_node *node)
 {
-    struct buf *asked = &node->reads.asked[READ_LEASE];
+    struct buf *asked = &node->reads->asked[READ_LEASE];
     if (asked->size == 0) {
         return;
     }
@@ -296,16 +301,16 @@ static void use_lease(struct kvapp_node *node)
         set_index(node, batch, node->core.commit_index);
         return;
     }
-    buf_append_slice(&node->reads.asked[READ_LEADER], buf_slice(asked));
+    buf_append_slice(&node->reads->asked[READ_LEADER], buf_slice(asked));
     buf_clear(asked);
 }
 
 /* Leader: gives the read index to the questions for which the follower completes the quorum. */
 static void use_follower_terms(struct kvapp_node *node)
 {
-    read_index_take_confirmed(node, &node->reads.confirmed);
-    if (node->reads.confirmed.size > 0) {
-        struct read_batch *batch = make_batch(node, READ_REMOTE, &node->reads.confirmed);
+    read_index_take_confirmed(node, &node->reads->confirmed);
+    if (node->reads->confirmed.size > 0) {
+        struct read_batch *batch = make_batch(node, READ_REMOTE, &node->reads->confirmed);
         batch->is_vouched = true;
         set_index(node, batch, node->core.commit_index);
         reads_announce_commit(node, batch->index);
@@ -314,7 +319,7 @@ static void use_follower_terms(struct kvapp_node *node)
 
 static void request_round(struct kvapp_node *node)
 {
-    struct reads *reads = &node->reads;
+    struct reads *reads = node->reads;
     reads->core_tag = reads->next_tag++;
     const struct raft_event event = {.type = RAFT_READ_ASKED, .read_tag = reads->core_tag};
     int err = step_event(node, event);
@@ -327,7 +332,7 @@ static void request_round(struct kvapp_node *node)
 
 static void reject_reads(struct kvapp_node *node)
 {
-    struct reads *reads = &node->reads;
+    struct reads *reads = node->reads;
     request_fail_all(&reads->asked[READ_LEADER], KV_ERR_NOT_LEADER);
     request_fail_all(&reads->asked[READ_LEASE], KV_ERR_NOT_LEADER);
     read_index_answer(node, &reads->asked[READ_REMOTE], 0);
@@ -340,7 +345,7 @@ static void reject_reads(struct kvapp_node *node)
  * in propose.c. */
 static bool is_delayed(struct kvapp_node *node)
 {
-    struct reads *reads = &node->reads;
+    struct reads *reads = node->reads;
     const uint64_t now_us = io_now_us(node->io);
     if (newest_waiting(reads) == 0) {
         read_delay_batch_done(&reads->delay, now_us);
@@ -354,15 +359,15 @@ static bool is_delayed(struct kvapp_node *node)
 static void begin_round(struct kvapp_node *node)
 {
     begin_batches(node);
-    if (newest_waiting(&node->reads) > node->reads.core_tag) {
-        read_delay_batch_begun(&node->reads.delay, io_now_us(node->io));
+    if (newest_waiting(node->reads) > node->reads->core_tag) {
+        read_delay_batch_begun(&node->reads->delay, io_now_us(node->io));
         request_round(node);
     }
 }
 
 void reads_request_index(struct kvapp_node *node)
 {
-    node->reads.delay.until_us = 0;
+    node->reads->delay.until_us = 0;
     if (node_leads(node)) {
         use_lease(node);
         use_follower_terms(node);
@@ -374,7 +379,7 @@ void reads_request_index(struct kvapp_node *node)
     }
     reject_reads(node);
     begin_batches(node);
-    uint64_t tag = newest_waiting(&node->reads);
+    uint64_t tag = newest_waiting(node->reads);
     if (tag != 0) {
         read_index_ask(node, tag);
     }
@@ -382,7 +387,7 @@ void reads_request_index(struct kvapp_node *node)
 
 void reads_set_index(struct kvapp_node *node, uint64_t tag, uint64_t index)
 {
-    struct list *waiting = &node->reads.waiting;
+    struct list *waiting = &node->reads->waiting;
     for (struct list *at = waiting->next; at != waiting; at = at->next) {
         struct read_batch *batch = CONTAINER_OF(at, struct read_batch, link);
         if (batch->tag > tag) {
@@ -412,7 +417,7 @@ static void note_fresh(struct kvapp_node *node, const struct read_batch *batch)
 
 void reads_reply_ready(struct kvapp_node *node)
 {
-    struct reads *reads = &node->reads;
+    struct reads *reads = node->reads;
     if (state_machine_paused_call(&node->machine) == STATE_CALL_APPLY ||
         state_machine_paused_call(&node->machine) == STATE_CALL_INDEX || !reads_reply_go_on(node) ||
         !reads_reply(node, &reads->resumed)) {
@@ -450,7 +455,7 @@ void reads_reply_ready(struct kvapp_node *node)
  * leader. */
 void reads_fail(struct kvapp_node *node)
 {
-    struct reads *reads = &node->reads;
+    struct reads *reads = node->reads;
     uint64_t first_new = reads->next_tag;
     struct list *at = reads->waiting.next;
     while (at != &reads->waiting) {
@@ -507,7 +512,7 @@ static void stop_answering(struct reads *reads)
 
 void reads_stop(struct kvapp_node *node)
 {
-    struct reads *reads = &node->reads;
+    struct reads *reads = node->reads;
     for (size_t kind = 0; kind < READ_REMOTE; kind++) {
         request_fail_all(&reads->asked[kind], KV_ERR_STOPPED);
         buf_clear(&reads->asked[kind]);
@@ -522,7 +527,7 @@ void reads_stop(struct kvapp_node *node)
 uint64_t reads_late_since_ms(const struct kvapp_node *node)
 {
     uint64_t since_ms = shared_now_ms(&node->shared);
-    for (const struct list *at = node->reads.waiting.next; at != &node->reads.waiting;
+    for (const struct list *at = node->reads->waiting.next; at != &node->reads->waiting;
          at = at->next) {
         const struct read_batch *batch = CONTAINER_OF(at, struct read_batch, link);
         if (batch->index > node_progress(node) && batch->asked_ms < since_ms) {
@@ -540,7 +545,7 @@ bool reads_need_leader(const struct kvapp_node *node)
     }
     const uint64_t late_ms = shared_now_ms(&node->shared) - reads_late_since_ms(node);
     const uint64_t limit_ms = REFRESH_HEARTBEATS * (uint64_t)node->config.timing.heartbeat_ms;
-    return (disk_full_drops_entries(&node->disk_full) || late_ms >= limit_ms) &&
+    return (disk_full_drops_entries(node->disk_full) || late_ms >= limit_ms) &&
            member_is_reached(&node->shared, core->leader);
 }
 
@@ -568,7 +573,7 @@ static void end_some(struct read_batch *batch, int err)
 void reads_expire(struct kvapp_node *node)
 {
     const bool are_late = reads_need_leader(node);
-    struct list *waiting = &node->reads.waiting;
+    struct list *waiting = &node->reads->waiting;
     struct list *at = waiting->next;
     while (at != waiting) {
         struct read_batch *batch = CONTAINER_OF(at, struct read_batch, link);
@@ -578,7 +583,7 @@ void reads_expire(struct kvapp_node *node)
             shared_now_ms(&node->shared) - (state_machine_busy_ms(&node->machine) - batch->busy_ms);
         bool needs_leader = batch->index == 0 || waits_for_expiry(node, batch);
         if (batch->deadline_ms <= now_ms) {
-            drop_batch(&node->reads, batch, KV_ERR_TIMEOUT);
+            drop_batch(node->reads, batch, KV_ERR_TIMEOUT);
         } else if (batch->kind == READ_REMOTE) {
             continue;
         } else if (needs_leader && !batch->leaderless_failed &&

@@ -3,10 +3,14 @@
  * continues in the next one, while the others wait. If a caller is not accepting replies, its reads
  * are held unexecuted, because commands are smaller than replies.
  */
-#include "cluster/node.h"
-
 #include "base/amounts.h"
+#include "cluster/cluster_clock.h"
 #include "cluster/feature.h"
+#include "cluster/interface/submit.h"
+#include "cluster/members/other_cluster.h"
+#include "cluster/node.h"
+#include "cluster/quarantine/quarantine.h"
+#include "cluster/reads/reads.h"
 #include "store/commands/call.h"
 #include "store/commands/internal_call.h"
 
@@ -17,7 +21,7 @@ static bool can_answer(const struct kvapp_node *node, const struct request *requ
         request_fail(request, KV_ERR_BUSY, NULL);
         return false;
     }
-    if (!replay_is_done(&node->replay) && reads_kind(node, request->reads) == READ_STALE) {
+    if (!replay_is_done(node->replay) && reads_kind(node, request->reads) == READ_STALE) {
         request_fail(request, KV_ERR_NO_LEADER, replay_sentence);
         return false;
     }
@@ -29,7 +33,7 @@ void reads_finish(struct kvapp_node *node, const struct request *request, struct
 {
     struct result result = {.reply = reply};
     if (reads_kind(node, request->reads) == READ_STALE) {
-        node->reads.stale_served = true;
+        node->reads->stale_served = true;
         result.is_stale = true;
         result.age_ms =
             fresh_ms == UINT64_MAX ? UINT64_MAX : shared_now_ms(&node->shared) - fresh_ms;
@@ -83,7 +87,7 @@ static bool rejects(struct kvapp_node *node, const struct request *request, stru
                      "this server's data may belong to another cluster: see `kvapp client health`");
         return true;
     }
-    return quarantine_rejects(&node->quarantine, request, command);
+    return quarantine_rejects(node->quarantine, request, command);
 }
 
 /* Returns false if the read has paused. */
@@ -91,13 +95,13 @@ static bool execute(struct kvapp_node *node, const struct request *request,
                     const struct command *command, struct reply *ret_reply)
 {
     struct state_machine *machine = &node->machine;
-    node->reads.room = memory_reply_room(&node->memory);
+    node->reads->room = memory_reply_room(&node->memory);
     /* Scratch memory is freed before the reply is copied. etcd's replies may become JSON, which
      * makes them a third larger. */
-    kv_limit_scratch(node_kv(node), (REPLY_COPIES - 1) * node->reads.room);
-    const size_t room = command_is_internal(command) && node->reads.room > 2 * REPLY_ROOM_MIN
-                            ? node->reads.room / 4 * 3
-                            : node->reads.room;
+    kv_limit_scratch(node_kv(node), (REPLY_COPIES - 1) * node->reads->room);
+    const size_t room = command_is_internal(command) && node->reads->room > 2 * REPLY_ROOM_MIN
+                            ? node->reads->room / 4 * 3
+                            : node->reads->room;
     /* A stream needs buffers too, so under memory pressure the read waits instead. A stream
      * executes its read again later, when a cursor would have moved on. */
     if (request->takes_stream && room >= REPLY_ROOM_MIN && !reads_cursor(command)) {
@@ -120,7 +124,7 @@ static void end_read(struct kvapp_node *node, const struct request *request, str
         starved_reads_lacked_room(state_machine_command(&node->machine), &reply, room)) {
         state_machine_end_loans(&node->machine);
         memory_release_reply(node);
-        starved_reads_add(node, request, bytes, node->reads.room);
+        starved_reads_add(node, request, bytes, node->reads->room);
     } else {
         answer(node, request, reply);
         memory_release_reply(node);
@@ -169,7 +173,7 @@ static size_t prefetch(const struct kv *kv, struct reader records)
 
 bool reads_reply_go_on(struct kvapp_node *node)
 {
-    struct reads *reads = &node->reads;
+    struct reads *reads = node->reads;
     struct request request;
     struct slice command;
     struct reply reply;
@@ -200,10 +204,10 @@ bool reads_reply_go_on(struct kvapp_node *node)
 
 bool reads_reply(struct kvapp_node *node, struct buf *records)
 {
-    const struct buf empty = node->reads.answering;
-    CHECK(node->reads.answered == empty.size);
-    node->reads.answering = *records;
-    node->reads.answered = 0;
+    const struct buf empty = node->reads->answering;
+    CHECK(node->reads->answered == empty.size);
+    node->reads->answering = *records;
+    node->reads->answered = 0;
     *records = empty;
     buf_clear(records);
     return reads_reply_go_on(node);
@@ -213,7 +217,7 @@ bool reads_reply(struct kvapp_node *node, struct buf *records)
 void reads_reply_held(struct caller *caller)
 {
     if (takes_replies(caller)) {
-        buf_append_slice(&caller->node->reads.resumed, buf_slice(&caller->held));
+        buf_append_slice(&caller->node->reads->resumed, buf_slice(&caller->held));
         buf_done(&caller->held);
         caller->node->shared.more_work = true;
     }
@@ -229,7 +233,7 @@ void reads_drop_held(struct caller *caller)
 
 void reads_look_up(const struct kvapp_node *node, struct timeline *timeline)
 {
-    const struct reads *reads = &node->reads;
+    const struct reads *reads = node->reads;
     if (reads->confirmed_us == 0) {
         return;
     }

@@ -3,6 +3,7 @@
 #include "base/amounts.h"
 #include "base/number.h"
 #include "cluster/node.h"
+#include "cluster/reads/reads.h"
 #include "store/commands/internal_call.h"
 
 #include <inttypes.h>
@@ -55,7 +56,7 @@ struct result starved_reads_error(struct kvapp_node *node, size_t room, char *se
 {
     char fits[SIZE_TEXT];
     char held[SIZE_TEXT];
-    node->reads.starved.refused++;
+    node->reads->starved.refused++;
     (void)snprintf(sentence, size,
                    "node %" PRIu64 " has %s of memory left for a reply, and its clients use %s: "
                    "read less at a time, or add memory",
@@ -69,7 +70,7 @@ struct result starved_reads_error(struct kvapp_node *node, size_t room, char *se
 void starved_reads_add(struct kvapp_node *node, const struct request *request, struct slice command,
                        size_t room)
 {
-    struct starved_reads *starved = &node->reads.starved;
+    struct starved_reads *starved = &node->reads->starved;
     const uint64_t now_us = io_now_us(node->io);
     /* A large request may itself hold the memory for which it waits. */
     const bool may_block = command.size > LARGE_REQUEST_SIZE && room <= REPLY_ROOM_MIN;
@@ -107,11 +108,11 @@ bool starved_reads_resume(struct reads *reads)
 
 void starved_reads_step(struct kvapp_node *node)
 {
-    const struct starved_reads *starved = &node->reads.starved;
-    if (starved->queue.size > 0 && node->reads.resumed.size == 0 &&
+    const struct starved_reads *starved = &node->reads->starved;
+    if (starved->queue.size > 0 && node->reads->resumed.size == 0 &&
         (memory_reply_room(&node->memory) >= next_room(starved->failed_room) ||
          io_now_us(node->io) >= starved->retry_us)) {
-        node->shared.more_work = starved_reads_resume(&node->reads);
+        node->shared.more_work = starved_reads_resume(node->reads);
         node->shared.has_starved_reads = starved->queue.size > 0;
     }
 }

@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "cluster/memory/entry_budget.h"
+#include "cluster/memory/key_uses.h"
 #include "cluster/node.h"
 #include "store/executor/executor.h"
 

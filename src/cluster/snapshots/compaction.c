@@ -27,12 +27,18 @@
  *
  * Removed entries are gone for Raft, but their files may stay on the disk for undo (undo_log.h).
  */
-#include "cluster/node.h"
+#include "cluster/snapshots/compaction.h"
 
 #include "base/amounts.h"
 #include "base/mutation.h"
+#include "cluster/cluster_clock.h"
+#include "cluster/disk/small_disk.h"
 #include "cluster/interface/health.h"
-#include "cluster/snapshots/compaction.h"
+#include "cluster/node.h"
+#include "cluster/snapshots/snapshots.h"
+#include "cluster/snapshots/undo_log.h"
+#include "cluster/state_machine/replay.h"
+#include "cluster/witness/witness.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -84,7 +90,7 @@ static bool may_keep(struct kvapp_node *node, uint64_t id, uint64_t index, uint6
     } else {
         return true;
     }
-    node->compaction.given_up++;
+    node->compaction->given_up++;
     TRACE(&node->trace, TRACE_WARN,
           "the log from entry %" PRIu64 " is no longer retained for node %" PRIu64
           ", which is catching up and now needs a newer snapshot: %s",
@@ -139,37 +145,37 @@ void compaction_run(struct kvapp_node *node)
     }
     if (newest > node_stored_index(node)) {
         /* Not committed here yet: this server was elected while saving a received snapshot. */
-        node->compaction.withheld = true;
+        node->compaction->withheld = true;
         return;
     }
     uint64_t oldest = unneeded_here(node);
     uint64_t index =
         oldest > base ? unneeded_by_members(node, retention_limit(node, oldest)) : base;
-    if (newest >= node->compaction.unreadable && node->compaction.unreadable > 0) {
-        if (index < node->compaction.unreadable) {
+    if (newest >= node->compaction->unreadable && node->compaction->unreadable > 0) {
+        if (index < node->compaction->unreadable) {
             index = newest;
-            node->compaction.given_up++;
+            node->compaction->given_up++;
         }
-        undo_log_drop(&node->undo_log, node->compaction.unreadable);
-        node->compaction.unreadable = 0;
+        undo_log_drop(node->undo_log, node->compaction->unreadable);
+        node->compaction->unreadable = 0;
     }
-    node->compaction.withheld = index < oldest;
-    node->compaction.retry_us = io_now_us(node->io) + RETRY_US;
+    node->compaction->withheld = index < oldest;
+    node->compaction->retry_us = io_now_us(node->io) + RETRY_US;
     step_compacted(node, index);
     undo_log_compact(node);
 }
 
 void compaction_force(struct kvapp_node *node, uint64_t index)
 {
-    node->compaction.given_up++;
-    undo_log_drop(&node->undo_log, index);
+    node->compaction->given_up++;
+    undo_log_drop(node->undo_log, index);
     step_compacted(node, index);
     undo_log_compact(node);
 }
 
 void compaction_bridge(struct kvapp_node *node, uint64_t index, const char *sentence)
 {
-    struct compaction *compaction = &node->compaction;
+    struct compaction *compaction = node->compaction;
     if (compaction->unreadable == 0) {
         TRACE(&node->trace, TRACE_WARN, "%s; %s", sentence,
               node->config.is_witness
@@ -186,7 +192,7 @@ void compaction_bridge(struct kvapp_node *node, uint64_t index, const char *sent
  */
 static void step_down_when_stuck(struct kvapp_node *node)
 {
-    struct compaction *compaction = &node->compaction;
+    struct compaction *compaction = node->compaction;
     if (node->core.role != RAFT_LEADER && compaction->unreadable > node->core.commit_index) {
         compaction->unreadable = 0; /* The next leader commits or replaces these entries. */
     }
@@ -210,7 +216,7 @@ static void step_down_when_stuck(struct kvapp_node *node)
 
 void compaction_step(struct kvapp_node *node)
 {
-    struct compaction *compaction = &node->compaction;
+    struct compaction *compaction = node->compaction;
     if (compaction->unreadable != 0) {
         step_down_when_stuck(node);
     } else {
@@ -266,7 +272,7 @@ static const char *obstacle(const struct kvapp_node *node, uint64_t index)
 
 static void report_drop(struct kvapp_node *node, const struct archive_note *note, const char *why)
 {
-    struct retention *retention = &node->retention;
+    struct retention *retention = node->retention;
     if (retention->dropped_count > 0 && retention->dropped_position == note->position) {
         return;
     }
@@ -288,7 +294,7 @@ uint64_t retention_limit(struct kvapp_node *node, uint64_t index)
         const struct archive_note *note = &backups.archives.notes[i];
         /* Entries after a gap are useless. But during a replay, a newer note may still follow. */
         const bool has_gap = note->position < base;
-        if (has_gap && replay_is_done(&node->replay)) {
+        if (has_gap && replay_is_done(node->replay)) {
             continue;
         }
         /* The entry at the position stays too: its checksum proves that the log continues the
@@ -308,7 +314,7 @@ void view_archive(struct kvapp_node *node, struct archive_view *ret_archive)
 {
     struct backup_summary backups;
     load(node, &backups);
-    *ret_archive = (struct archive_view){.dropped_count = node->retention.dropped_count};
+    *ret_archive = (struct archive_view){.dropped_count = node->retention->dropped_count};
     if (backups.archives.count == 0) {
         return;
     }

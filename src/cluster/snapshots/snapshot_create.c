@@ -12,10 +12,15 @@
  *
  * The event loop writes the chunks, because a thread would need locks or a copy of the state.
  */
-#include "cluster/node.h"
-
 #include "base/amounts.h"
 #include "base/mutation.h"
+#include "cluster/disk/disk_full.h"
+#include "cluster/disk/small_disk.h"
+#include "cluster/founding.h"
+#include "cluster/node.h"
+#include "cluster/quarantine/quarantine.h"
+#include "cluster/snapshots/compaction.h"
+#include "cluster/snapshots/snapshots.h"
 #include "wire/peer_frames/membership.h"
 
 #include <inttypes.h>
@@ -45,17 +50,17 @@ static uint64_t written_bytes(const struct kvapp_node *node)
 
 void snapshot_count_anew(struct kvapp_node *node)
 {
-    node->snapshot.log_bytes = 0;
-    node->snapshot.log_start = written_bytes(node);
+    node->snapshot->log_bytes = 0;
+    node->snapshot->log_start = written_bytes(node);
 }
 
 /* Compares the log with the largest state that it covers, not with the present one. Otherwise a
  * FLUSHALL would make snapshots due, which remove the history that can undo it. */
 static bool log_is_long(const struct kvapp_node *node)
 {
-    uint64_t share = (written_bytes(node) - node->snapshot.log_start) / LOG_SIZE_SHARE;
-    uint64_t bytes = share > node->snapshot.log_bytes ? share : node->snapshot.log_bytes;
-    return bytes >= node->options.snapshot_bytes && bytes >= snapshot_state_peak(&node->snapshot);
+    uint64_t share = (written_bytes(node) - node->snapshot->log_start) / LOG_SIZE_SHARE;
+    uint64_t bytes = share > node->snapshot->log_bytes ? share : node->snapshot->log_bytes;
+    return bytes >= node->options.snapshot_bytes && bytes >= snapshot_state_peak(node->snapshot);
 }
 
 bool snapshot_is_allowed(const struct kvapp_node *node)
@@ -72,23 +77,23 @@ static bool is_due(const struct kvapp_node *node)
 {
     uint64_t applied = node_progress(node);
     uint64_t newest = storage_snapshot_newest(node->core.storage);
-    if (io_now_us(node->io) < node->snapshot.retry_us || !snapshot_is_allowed(node)) {
+    if (io_now_us(node->io) < node->snapshot->retry_us || !snapshot_is_allowed(node)) {
         return false;
     }
     if (storage_snapshot_is_missing(node->core.storage)) {
         return discard_allows_snapshot(node);
     }
-    if (node->snapshot.renew) {
+    if (node->snapshot->renew) {
         return applied >= newest;
     }
     if (applied <= newest) {
         return false;
     }
-    if ((small_disk_needs_snapshot(&node->small_disk) || disk_is_full(&node->disk_full)) &&
+    if ((small_disk_needs_snapshot(node->small_disk) || disk_is_full(node->disk_full)) &&
         storage_compact_frees(node->core.storage, applied)) {
         return true;
     }
-    if (node->snapshot.wanted > newest) {
+    if (node->snapshot->wanted > newest) {
         return true;
     }
     /* The entries from before the restart come first. In a full store, their deletes would have to
@@ -99,13 +104,13 @@ static bool is_due(const struct kvapp_node *node)
 
 uint64_t snapshot_ask(struct kvapp_node *node)
 {
-    node->snapshot.wanted = node_progress(node);
-    if (storage_snapshot_newest(node->core.storage) >= node->snapshot.wanted) {
-        node->snapshot.taken_ms = io_wall_ms(node->io); /* A new one would be the same. */
+    node->snapshot->wanted = node_progress(node);
+    if (storage_snapshot_newest(node->core.storage) >= node->snapshot->wanted) {
+        node->snapshot->taken_ms = io_wall_ms(node->io); /* A new one would be the same. */
     }
-    node->snapshot.retry_us = 0; /* Try at once: the disk may have room again. */
+    node->snapshot->retry_us = 0; /* Try at once: the disk may have room again. */
     node->shared.more_work = true;
-    return node->snapshot.wanted;
+    return node->snapshot->wanted;
 }
 
 bool snapshot_offer_to(struct kvapp_node *node, uint64_t id, uint64_t index)
@@ -115,7 +120,7 @@ bool snapshot_offer_to(struct kvapp_node *node, uint64_t id, uint64_t index)
     if (index > node_progress(node) || !shared_find_peer(&node->shared, id, &peer)) {
         return false;
     }
-    if (newest < index && node->snapshot.wanted < index) {
+    if (newest < index && node->snapshot->wanted < index) {
         (void)snapshot_ask(node);
     }
     if (newest < index || peer.has_transfer) {
@@ -142,7 +147,7 @@ static void on_empty_write(struct caller *caller, const struct request *request,
 
 void snapshot_log_empty_write(struct kvapp_node *node)
 {
-    node->shared.callbacks->submit_own((struct request){.caller = &node->snapshot.caller},
+    node->shared.callbacks->submit_own((struct request){.caller = &node->snapshot->caller},
                                        &(struct command){.operation = OPERATION_PURGE});
 }
 
@@ -161,7 +166,7 @@ static bool members_are_known(const struct kvapp_node *node)
 
 static void release(struct kvapp_node *node, enum snapshot_taking_state state)
 {
-    struct snapshot *snapshot = &node->snapshot;
+    struct snapshot *snapshot = node->snapshot;
     if (snapshot->state == SNAPSHOT_PAUSING) {
         io_timer_cancel(node->io, &snapshot->pause);
     }
@@ -180,10 +185,10 @@ static void failed(struct kvapp_node *node, int err, const char *sentence)
     /* A server that has discarded its snapshots takes no entries until it has a new one. */
     uint64_t pause_us = storage_snapshot_is_missing(node->core.storage)
                             ? 0
-                            : (now_us - node->snapshot.began_us) * RETRY_FACTOR;
+                            : (now_us - node->snapshot->began_us) * RETRY_FACTOR;
     pause_us = pause_us < RETRY_US_MIN ? RETRY_US_MIN : pause_us;
-    node->snapshot.retry_us = now_us + (pause_us < RETRY_US_MAX ? pause_us : RETRY_US_MAX);
-    node->snapshot.has_failed = true;
+    node->snapshot->retry_us = now_us + (pause_us < RETRY_US_MAX ? pause_us : RETRY_US_MAX);
+    node->snapshot->has_failed = true;
     node->shared.callbacks->on_snapshot_failed(node, err, sentence);
     if (err == KV_ERR_IO) {
         node_fail(node, err, sentence);
@@ -195,7 +200,7 @@ static void failed(struct kvapp_node *node, int err, const char *sentence)
 static void on_stored(struct storage_snapshot_write *taking, int err, const char *sentence)
 {
     struct snapshot *snapshot = CONTAINER_OF(taking, struct snapshot, taking);
-    struct kvapp_node *node = CONTAINER_OF(snapshot, struct kvapp_node, snapshot);
+    struct kvapp_node *node = snapshot->caller.node;
     if (snapshot->state == SNAPSHOT_ABANDONED) {
         snapshot->state = SNAPSHOT_IDLE;
     } else if (err != 0) {
@@ -215,16 +220,15 @@ static void on_pause_over(struct io_timer *timer)
     CONTAINER_OF(timer, struct snapshot, pause)->state = SNAPSHOT_WRITING;
 }
 
-void snapshot_init(struct snapshot *snapshot)
+void snapshot_init(struct snapshot *snapshot, struct kvapp_node *node)
 {
     io_timer_init(&snapshot->pause, on_pause_over);
-    caller_init(&snapshot->caller, CONTAINER_OF(snapshot, struct kvapp_node, snapshot),
-                on_empty_write);
+    caller_init(&snapshot->caller, node, on_empty_write);
 }
 
 static void begin(struct kvapp_node *node)
 {
-    struct snapshot *snapshot = &node->snapshot;
+    struct snapshot *snapshot = node->snapshot;
     snapshot->frozen = kv_freeze(node_kv(node));
     snapshot->ticket = node->core.tickets.newest;
     snapshot_count_anew(node);
@@ -252,7 +256,7 @@ static void begin(struct kvapp_node *node)
 
 static void write_chunk(struct kvapp_node *node)
 {
-    struct snapshot *snapshot = &node->snapshot;
+    struct snapshot *snapshot = node->snapshot;
     buf_clear(&snapshot->chunk);
     if (kv_snapshot_next(snapshot->frozen, &snapshot->chunk)) {
         snapshot->state = SNAPSHOT_WAITING;
@@ -267,17 +271,17 @@ static void write_chunk(struct kvapp_node *node)
 
 void snapshot_take(struct kvapp_node *node)
 {
-    node->snapshot.memory_peak = larger(node->snapshot.memory_peak, kv_memory(node_kv(node)));
-    if (node->snapshot.releasing != NULL) {
-        if (kv_snapshot_free_step(node->snapshot.releasing, LAZY_FREE_NODES)) {
-            node->snapshot.releasing = NULL;
+    node->snapshot->memory_peak = larger(node->snapshot->memory_peak, kv_memory(node_kv(node)));
+    if (node->snapshot->releasing != NULL) {
+        if (kv_snapshot_free_step(node->snapshot->releasing, LAZY_FREE_NODES)) {
+            node->snapshot->releasing = NULL;
         } else {
             node->shared.more_work = true;
         }
-    } else if (node->snapshot.state == SNAPSHOT_WRITING) {
+    } else if (node->snapshot->state == SNAPSHOT_WRITING) {
         write_chunk(node);
-    } else if (node->snapshot.state == SNAPSHOT_IDLE && !kv_is_suspended(node_kv(node)) &&
-               !node->shared.callbacks->is_receiving_snapshot(node) && node->load.kv == NULL &&
+    } else if (node->snapshot->state == SNAPSHOT_IDLE && !kv_is_suspended(node_kv(node)) &&
+               !node->shared.callbacks->is_receiving_snapshot(node) && node->load->kv == NULL &&
                is_due(node) && members_are_known(node) && !founding_is_unfinished(node)) {
         begin(node);
     }
@@ -285,7 +289,7 @@ void snapshot_take(struct kvapp_node *node)
 
 void snapshot_compact(struct kvapp_node *node)
 {
-    struct snapshot *snapshot = &node->snapshot;
+    struct snapshot *snapshot = node->snapshot;
     if (snapshot->state != SNAPSHOT_TAKEN) {
         return;
     }
@@ -302,7 +306,7 @@ void snapshot_compact(struct kvapp_node *node)
 
 void snapshot_stop(struct kvapp_node *node)
 {
-    struct snapshot *snapshot = &node->snapshot;
+    struct snapshot *snapshot = node->snapshot;
     if (snapshot->state == SNAPSHOT_TAKEN || snapshot->state == SNAPSHOT_COMMITTING) {
         release(node, snapshot->state); /* Let storage finish: the file is complete and only
                                                needs its final name. */
@@ -323,14 +327,14 @@ static void free_frozen(struct snapshot *snapshot)
 void snapshot_drop(struct kvapp_node *node)
 {
     snapshot_stop(node);
-    free_frozen(&node->snapshot);
+    free_frozen(node->snapshot);
 }
 
 void snapshot_done(struct kvapp_node *node)
 {
-    caller_done(&node->snapshot.caller);
+    caller_done(&node->snapshot->caller);
     release(node, SNAPSHOT_IDLE);
-    free_frozen(&node->snapshot);
+    free_frozen(node->snapshot);
 }
 
 void snapshot_put_stats(const struct snapshot *snapshot, struct view_stats *stats)

@@ -4,9 +4,10 @@
  * first, in steps, because there may be no memory for both. Until the new state is loaded nothing
  * can be read here; only the old state's counters remain (kv_drop_content).
  */
-#include "cluster/node.h"
-
+#include "cluster/founding.h"
 #include "cluster/memory/ceiling.h"
+#include "cluster/node.h"
+#include "cluster/snapshots/snapshots.h"
 
 #include <inttypes.h>
 
@@ -20,7 +21,7 @@ static void fail(struct kvapp_node *node, int err)
 
 static void finish(struct kvapp_node *node)
 {
-    struct snapshot_load *load = &node->load;
+    struct snapshot_load *load = node->load;
     const struct storage_snapshot_meta *meta = &load->read.meta;
     struct kv *kv = NULL;
     int err = kv_load_end(load->kv, meta->index, meta->digest, &kv);
@@ -43,8 +44,8 @@ static void finish(struct kvapp_node *node)
 /* A server whose limit is too small for the snapshot waits, as it does in an entry. */
 static void read_next(struct io_timer *timer)
 {
-    struct kvapp_node *node = CONTAINER_OF(timer, struct kvapp_node, load.retry);
-    struct snapshot_load *load = &node->load;
+    struct kvapp_node *node = CONTAINER_OF(timer, struct snapshot_load, retry)->node;
+    struct snapshot_load *load = node->load;
     if (node->shared.state >= NODE_CLOSING) {
         return;
     }
@@ -69,7 +70,7 @@ static void on_chunk(struct storage_snapshot_read *read, int err, struct slice r
                      const char *sentence)
 {
     struct snapshot_load *load = CONTAINER_OF(read, struct snapshot_load, read);
-    struct kvapp_node *node = CONTAINER_OF(load, struct kvapp_node, load);
+    struct kvapp_node *node = load->node;
     if (node->shared.state >= NODE_CLOSING) {
         return;
     }
@@ -91,7 +92,7 @@ static void on_chunk(struct storage_snapshot_read *read, int err, struct slice r
 
 void snapshot_load_begin(struct kvapp_node *node, void (*on_loaded)(struct kvapp_node *node))
 {
-    struct snapshot_load *load = &node->load;
+    struct snapshot_load *load = node->load;
     CHECK(load->kv == NULL);
     load->kv = kv_load_begin(&kv_options_default);
     load->read =
@@ -108,7 +109,7 @@ void snapshot_load_again(struct kvapp_node *node, void (*on_loaded)(struct kvapp
 {
     if (!node->shared.has_dropped_state) {
         snapshot_stop(node);
-        if (node->snapshot.releasing != NULL) {
+        if (node->snapshot->releasing != NULL) {
             node->shared.more_work = true; /* snapshot_take first frees the abandoned snapshot,
                                               which shares memory with the state. */
             return;
@@ -131,8 +132,8 @@ uint64_t snapshot_load_memory(const struct snapshot_load *load)
 
 void snapshot_load_done(struct kvapp_node *node)
 {
-    if (node->load.kv != NULL) {
-        io_timer_cancel(node->io, &node->load.retry);
+    if (node->load->kv != NULL) {
+        io_timer_cancel(node->io, &node->load->retry);
     }
-    kv_load_free(node->load.kv);
+    kv_load_free(node->load->kv);
 }

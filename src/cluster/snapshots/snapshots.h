@@ -59,6 +59,7 @@ struct snapshot {
 /* ---- snapshot_load.c ---- */
 
 struct snapshot_load {
+    struct kvapp_node *node;
     struct kv_load *kv; /* the state that is being loaded, NULL: none */
     struct storage_snapshot_read read;
     void (*on_loaded)(struct kvapp_node *node);
@@ -69,7 +70,7 @@ struct snapshot_load {
 
 /* ---- functions of snapshot_create.c ---- */
 
-void snapshot_init(struct snapshot *snapshot);
+void snapshot_init(struct snapshot *snapshot, struct kvapp_node *node);
 /* Begins a snapshot if one is due, or continues it. It can continue while a command is paused. */
 void snapshot_take(struct kvapp_node *node);
 

@@ -1,6 +1,10 @@
 #include "cluster/staging/stage.h"
 
+#include "cluster/disk/disk_full.h"
 #include "cluster/node.h"
+#include "cluster/requests/user_names.h"
+#include "cluster/waits/wait_queue.h"
+#include "cluster/writes/pending_writes.h"
 #include "store/commands/call.h"
 #include "store/encoding/origin.h"
 
@@ -14,10 +18,10 @@ static const struct entry_budget no_budget;
 /* Begins the payload of the next entry with its origin, unless that is the default one. */
 static void put_origin(struct kvapp_node *node, uint64_t user, struct slice runs)
 {
-    struct buf *out = &node->staging.scratch;
+    struct buf *out = &node->staging->scratch;
     if (user != 0 || runs.size > 0) {
         (void)buf_extend(out, ENTRY_ORIGIN_OFFSET);
-        origin_encode(user_names_find(&node->user_names, user), runs, out);
+        origin_encode(user_names_find(node->user_names, user), runs, out);
         put_u16(out->data + 1, (uint16_t)(out->size - ENTRY_ORIGIN_OFFSET));
     }
 }
@@ -28,7 +32,7 @@ static void put_origin(struct kvapp_node *node, uint64_t user, struct slice runs
 static void stage_entry(struct kvapp_node *node, struct entry entry, struct slice messages,
                         const struct request *request, const struct entry_budget *budget)
 {
-    struct buf *around = &node->staging.scratch;
+    struct buf *around = &node->staging->scratch;
     struct slice command = entry.payload;
     const bool has_origin = around->size > 0;
     entry.term = raft_term(node->core.raft);
@@ -70,9 +74,9 @@ static void stage_with_origin(struct kvapp_node *node, struct entry entry, struc
     const uint64_t index = entry.index;
     wait_queue_staged(node, index, entry.payload);
     put_origin(node, user, runs);
-    const size_t size = node->staging.scratch.size + entry.payload.size + messages.size;
+    const size_t size = node->staging->scratch.size + entry.payload.size + messages.size;
     stage_entry(node, entry, messages, request, budget);
-    disk_full_staged(&node->disk_full, size + (budget->weight_max != 0 ? sizeof *budget : 0));
+    disk_full_staged(node->disk_full, size + (budget->weight_max != 0 ? sizeof *budget : 0));
     if (request == NULL) {
         return;
     }
@@ -80,10 +84,10 @@ static void stage_with_origin(struct kvapp_node *node, struct entry entry, struc
     pending.term = raft_term(node->core.raft);
     pending.index = index;
     pending.deadline_ms = state_machine_request_ms(&node->machine) + REQUEST_TIMEOUT_MS;
-    pending_writes_add(&node->pending_writes, index, &pending);
+    pending_writes_add(node->pending_writes, index, &pending);
     pending.caller->write_index = index;
-    if (request->started_us < node->staging.submitted_us) {
-        node->staging.submitted_us = request->started_us;
+    if (request->started_us < node->staging->submitted_us) {
+        node->staging->submitted_us = request->started_us;
     }
 }
 

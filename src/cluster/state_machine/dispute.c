@@ -16,7 +16,12 @@
 
 #include "base/hash.h"
 #include "base/mutation.h"
+#include "cluster/interface/health.h"
+#include "cluster/known_members.h"
+#include "cluster/members/leadership_transfer.h"
 #include "cluster/node.h"
+#include "cluster/quarantine/quarantine.h"
+#include "cluster/snapshots/snapshots.h"
 #include "wire/peer_frames/dispute.h"
 
 #include <inttypes.h>
@@ -31,6 +36,12 @@ const char dispute_sentence[] = "the data of two servers has diverged, so the cl
                                 "serving: see `kvapp client health`";
 
 /* ---- the mark ---- */
+
+/* A data member that restarts as a witness keeps its mark, but has no state to dispute. */
+bool dispute_is_open(const struct kvapp_node *node)
+{
+    return node->dispute->mark.opponent != 0 && !node->config.is_witness;
+}
 
 /* The seed keeps a mark from being used with another data directory. */
 static uint64_t checksum_of(const struct dispute_mark *mark, uint64_t cluster_id,
@@ -48,20 +59,20 @@ bool dispute_mark_is_valid(const struct dispute_mark *mark, uint64_t cluster_id,
 
 static void save_mark(struct kvapp_node *node)
 {
-    struct dispute_mark mark = node->dispute.mark;
+    struct dispute_mark mark = node->dispute->mark;
     if (node->shared.stopped_err == KV_ERR_DIVERGED) {
         mark.opponent = 0; /* The next process has no state to protect, and needs a snapshot. */
     }
     mark.checksum = checksum_of(&mark, node->cluster_id, node->incarnation);
     node->machine.record->dispute = mark;
-    quarantine_save_record_soon(&node->quarantine);
+    quarantine_save_record_soon(node->quarantine);
 }
 
 /* ---- beginning and end ---- */
 
 bool dispute_explain(const struct kvapp_node *node, char *text, size_t size)
 {
-    const struct dispute_mark *mark = &node->dispute.mark;
+    const struct dispute_mark *mark = &node->dispute->mark;
     if (!dispute_is_open(node)) {
         return false;
     }
@@ -80,8 +91,8 @@ bool dispute_explain(const struct kvapp_node *node, char *text, size_t size)
 static void halt(struct kvapp_node *node)
 {
     char text[HEALTH_SENTENCE_SIZE];
-    node->dispute.notice_ms = 0;
-    node->digest.sent_ms = 0; /* The other servers may end the dispute within a round trip. */
+    node->dispute->notice_ms = 0;
+    node->digest->sent_ms = 0; /* The other servers may end the dispute within a round trip. */
     node->shared.more_work = true;
     snapshot_stop(node);
     CHECK(dispute_explain(node, text, sizeof text));
@@ -92,7 +103,7 @@ void dispute_start(struct kvapp_node *node)
 {
     const struct dispute_mark *saved = &node->machine.record->dispute;
     if (dispute_mark_is_valid(saved, node->cluster_id, node->incarnation)) {
-        node->dispute.mark = *saved;
+        node->dispute->mark = *saved;
     }
     if (dispute_is_open(node)) {
         halt(node);
@@ -101,7 +112,7 @@ void dispute_start(struct kvapp_node *node)
 
 static void begin(struct kvapp_node *node, uint64_t opponent, uint64_t index)
 {
-    struct dispute_mark *mark = &node->dispute.mark;
+    struct dispute_mark *mark = &node->dispute->mark;
     const bool was_open = dispute_is_open(node);
     mark->opponent = opponent;
     mark->index = larger(mark->index, index);
@@ -113,9 +124,9 @@ static void begin(struct kvapp_node *node, uint64_t opponent, uint64_t index)
 
 static void end(struct kvapp_node *node, uint64_t id, const char *reason)
 {
-    node->dispute.mark =
+    node->dispute->mark =
         (struct dispute_mark){.distrusted_index = raft_last_index(node->core.raft)};
-    node->dispute.differing_term = 0;
+    node->dispute->differing_term = 0;
     save_mark(node);
     TRACE(&node->trace, TRACE_WARN, "the divergence is resolved: node %" PRIu64 " %s", id, reason);
 }
@@ -123,7 +134,7 @@ static void end(struct kvapp_node *node, uint64_t id, const char *reason)
 /* An earlier match proves nothing: both servers may still be replaying their logs. */
 static bool is_ended_by_match(const struct kvapp_node *node, uint64_t index)
 {
-    return dispute_is_open(node) && index >= node->dispute.mark.index;
+    return dispute_is_open(node) && index >= node->dispute->mark.index;
 }
 
 static void notify(struct kvapp_node *node, uint64_t id, enum dispute_notice_kind kind,
@@ -147,14 +158,14 @@ static bool is_data_voter(const struct kvapp_node *node, uint64_t id)
 /* A server that has only differed from an earlier leader may agree with the present one. */
 static bool differs_from_leader(const struct kvapp_node *node)
 {
-    return dispute_is_open(node) && node->dispute.differing_term == raft_term(node->core.raft);
+    return dispute_is_open(node) && node->dispute->differing_term == raft_term(node->core.raft);
 }
 
 void dispute_note_mismatch(struct kvapp_node *node, uint64_t leader, uint64_t term, uint64_t index)
 {
-    if (node->dispute.differing_term != term) {
-        node->dispute.differing_term = term;
-        node->dispute.notice_ms = 0;
+    if (node->dispute->differing_term != term) {
+        node->dispute->differing_term = term;
+        node->dispute->notice_ms = 0;
         node->shared.more_work = true;
     }
     begin(node, leader, index);
@@ -164,15 +175,15 @@ void dispute_note_mismatch(struct kvapp_node *node, uint64_t leader, uint64_t te
 bool dispute_refuses_snapshot(struct kvapp_node *node, uint64_t from)
 {
     if (dispute_is_open(node) && from == node->core.leader) {
-        node->dispute.differing_term = raft_term(node->core.raft);
+        node->dispute->differing_term = raft_term(node->core.raft);
     }
     return dispute_is_open(node);
 }
 
 void dispute_note_match(struct kvapp_node *node, uint64_t leader, uint64_t index)
 {
-    if (node->dispute.asked_by == leader) {
-        node->dispute.asked_by = 0;
+    if (node->dispute->asked_by == leader) {
+        node->dispute->asked_by = 0;
         notify(node, leader, DISPUTE_AGREES, index);
     }
     if (is_ended_by_match(node, index)) {
@@ -184,7 +195,7 @@ void dispute_note_match(struct kvapp_node *node, uint64_t leader, uint64_t index
 
 static struct dispute_tally *current_tally(struct kvapp_node *node)
 {
-    struct dispute_tally *tally = &node->dispute.tally;
+    struct dispute_tally *tally = &node->dispute->tally;
     if (tally->term != raft_term(node->core.raft)) {
         *tally = (struct dispute_tally){.term = raft_term(node->core.raft)};
     }
@@ -225,7 +236,7 @@ struct count {
 static struct count count_reports(struct kvapp_node *node)
 {
     const struct raft_membership *members = logged_members(node);
-    struct count count = {.index = node->dispute.mark.index};
+    struct count count = {.index = node->dispute->mark.index};
     for (size_t i = 0; i < members->count; i++) {
         const struct dispute_report *report = report_of(node, members->members[i].id);
         count.index = differs(report) ? larger(count.index, report->index) : count.index;
@@ -264,7 +275,7 @@ static void hand_over(struct kvapp_node *node)
     const struct raft_membership *members = logged_members(node);
     const struct raft_member *self = node_member(&node->core, node->config.id);
     const uint64_t now_ms = shared_now_ms(&node->shared);
-    if (self == NULL || now_ms < node->dispute.hand_over_ms || !leadership_may_pass(node)) {
+    if (self == NULL || now_ms < node->dispute->hand_over_ms || !leadership_may_pass(node)) {
         return;
     }
     for (size_t i = 1; i < members->count; i++) {
@@ -276,7 +287,7 @@ static void hand_over(struct kvapp_node *node)
                   "a majority differs from this server's state: transfers leadership to node "
                   "%" PRIu64,
                   next->id);
-            node->dispute.hand_over_ms = now_ms + HAND_OVER_MS;
+            node->dispute->hand_over_ms = now_ms + HAND_OVER_MS;
             (void)leadership_pass_to(node, next->id);
             return;
         }
@@ -290,7 +301,7 @@ static void decide(struct kvapp_node *node)
     if (count.index == 0 || logged_members(node)->joint) {
         return;
     }
-    const uint64_t opponent = node->dispute.mark.opponent;
+    const uint64_t opponent = node->dispute->mark.opponent;
     if (2 * count.agreeing > count.voters || MUTATION(outvote_alone)) {
         outvote(node, count.index);
     } else if (2 * count.differing > count.voters) {
@@ -335,8 +346,8 @@ static bool has_differing_member(struct kvapp_node *node)
 
 static void distrust(struct kvapp_node *node, uint64_t index)
 {
-    if (index > node->dispute.mark.distrusted_index) {
-        node->dispute.mark.distrusted_index = index;
+    if (index > node->dispute->mark.distrusted_index) {
+        node->dispute->mark.distrusted_index = index;
         save_mark(node);
         TRACE(&node->trace, TRACE_WARN,
               "the snapshots up to entry %" PRIu64 " may be those of a diverged server: this "
@@ -353,18 +364,18 @@ static bool is_distrusted(const struct dispute *dispute, uint64_t index)
 /* The older snapshot is replaced too, because a restart falls back to it after damage. */
 void dispute_step_witness(struct kvapp_node *node)
 {
-    const struct dispute *dispute = &node->dispute;
+    const struct dispute *dispute = node->dispute;
     const uint64_t newest = storage_snapshot_newest(node->core.storage);
     if (is_distrusted(dispute, newest) ||
         is_distrusted(dispute, storage_snapshot_oldest(node->core.storage))) {
-        snapshot_want(&node->snapshot, larger(newest, dispute->mark.distrusted_index) + 1);
+        snapshot_want(node->snapshot, larger(newest, dispute->mark.distrusted_index) + 1);
     }
 }
 
 /* The opponent's removal may need the vote of a member that is far behind. */
 bool dispute_allows_sending(const struct kvapp_node *node, uint64_t to, uint64_t index)
 {
-    const struct dispute *dispute = &node->dispute;
+    const struct dispute *dispute = node->dispute;
     if (node->config.is_witness) {
         return !is_distrusted(dispute, index);
     }
@@ -384,7 +395,7 @@ void dispute_announce(struct kvapp_node *node, uint64_t to)
     const bool asks = level != 0 && !member_is_witness(node, to) &&
                       (has_differing_member(node) || level < LEVEL_DISPUTES);
     if (dispute_is_open(node) || asks) {
-        notify(node, to, DISPUTE_OPEN, node->dispute.mark.index);
+        notify(node, to, DISPUTE_OPEN, node->dispute->mark.index);
     }
 }
 
@@ -395,14 +406,14 @@ static void give_way(struct kvapp_node *node, uint64_t leader)
                 ": a majority agrees with the leader, node %" PRIu64
                 ". This server is shutting down. After a restart, it moves its log and snapshots "
                 "aside and recovers from the other servers",
-                node->dispute.mark.index, leader);
+                node->dispute->mark.index, leader);
     node->shared.more_work = true;
     save_mark(node);
 }
 
 static void take_notice(struct kvapp_node *node, uint64_t from, struct dispute_notice notice)
 {
-    struct dispute *dispute = &node->dispute;
+    struct dispute *dispute = node->dispute;
     const bool is_report = notice.kind == DISPUTE_DIFFERS || notice.kind == DISPUTE_AGREES;
     if (is_report && node_leads(node)) {
         take_report(node,
@@ -435,7 +446,7 @@ int dispute_received(struct kvapp_node *node, uint64_t from, struct slice payloa
 /* SETTLED is repeated indefinitely, because a witness may be down for any length of time. */
 static void send_notices(struct kvapp_node *node)
 {
-    const struct dispute *dispute = &node->dispute;
+    const struct dispute *dispute = node->dispute;
     const struct raft_membership *members = newest_members(node);
     for (size_t i = 0; i < members->count; i++) {
         const uint64_t id = members->members[i].id;
@@ -452,7 +463,7 @@ static void send_notices(struct kvapp_node *node)
 
 void dispute_step(struct kvapp_node *node)
 {
-    struct dispute *dispute = &node->dispute;
+    struct dispute *dispute = node->dispute;
     if (!dispute_is_open(node) && dispute->mark.distrusted_index == 0) {
         return;
     }

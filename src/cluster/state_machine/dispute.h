@@ -86,6 +86,8 @@ bool dispute_explain(const struct kvapp_node *node, char *text, size_t size);
 /* Why requests are refused. */
 extern const char dispute_sentence[];
 
+bool dispute_is_open(const struct kvapp_node *node);
+
 /* ---- state_digest.c: compares the state with the leader's ---- */
 
 struct digests {

@@ -11,6 +11,7 @@
 #include "base/hash.h"
 #include "base/mutation.h"
 #include "cluster/node.h"
+#include "cluster/quarantine/crash_record.h"
 
 #include <inttypes.h>
 
@@ -47,7 +48,7 @@ static bool log_has_mark(const struct kvapp_node *node, const struct replay_mark
 
 void replay_start(struct kvapp_node *node)
 {
-    struct replay *replay = &node->replay;
+    struct replay *replay = node->replay;
     const struct crash_record *record = node->machine.record;
     const struct replay_mark *mark = &record->mark;
     replay->is_done = MUTATION(serve_before_replay);
@@ -95,9 +96,9 @@ void replay_step_witness(struct kvapp_node *node)
 
 static void note_leader(struct kvapp_node *node, uint64_t commit_index)
 {
-    if (node->replay.first_term == 0 && node->core.leader != 0) {
-        node->replay.first_term = raft_term(node->core.raft);
-        node->replay.first_commit_index = commit_index;
+    if (node->replay->first_term == 0 && node->core.leader != 0) {
+        node->replay->first_term = raft_term(node->core.raft);
+        node->replay->first_commit_index = commit_index;
     }
 }
 
@@ -114,12 +115,12 @@ void replay_step(struct kvapp_node *node)
         return;
     }
     const uint64_t applied_index = kv_applied_index(node->machine.kv);
-    node->replay.is_done = node->replay.is_done || applied_index >= node->replay.goal_index ||
-                           node->shared.fresh_ms != UINT64_MAX;
+    node->replay->is_done = node->replay->is_done || applied_index >= node->replay->goal_index ||
+                            node->shared.fresh_ms != UINT64_MAX;
     /* Without a mark, a new member that restarts while it catches up still needs a leader. */
-    if (!node->replay.is_done) {
-        const uint64_t first = node->replay.started_index;
-        milestones_note(&node->replay.milestones, io_now_us(node->io), applied_index - first,
+    if (!node->replay->is_done) {
+        const uint64_t first = node->replay->started_index;
+        milestones_note(&node->replay->milestones, io_now_us(node->io), applied_index - first,
                         node->core.recovered_index - first);
     } else if (node->machine.record->mark.applied_index != applied_index) {
         write_mark(node, applied_index);
@@ -128,12 +129,12 @@ void replay_step(struct kvapp_node *node)
 
 bool replay_is_awaited(const struct kvapp_node *node)
 {
-    return shared_now_ms(&node->shared) < leader_deadline_ms(node, node->replay.started_ms);
+    return shared_now_ms(&node->shared) < leader_deadline_ms(node, node->replay->started_ms);
 }
 
 bool replay_delays_status(const struct kvapp_node *node)
 {
-    const struct replay *replay = &node->replay;
+    const struct replay *replay = node->replay;
     return !replay->is_done && kvapp_node_applied_index(node) < replay->marked_index &&
            shared_now_ms(&node->shared) < replay->started_ms + STATUS_DELAY_MS;
 }

@@ -11,7 +11,9 @@
  * then; those ignore it. In an idle cluster the digest is repeated for members that have come back
  * and applied everything.
  */
+#include "cluster/members/membership.h"
 #include "cluster/node.h"
+#include "cluster/state_machine/dispute.h"
 
 enum {
     DIGEST_ENTRIES = 1024, /* After this many entries the leader sends the next digest. */
@@ -20,7 +22,7 @@ enum {
 
 void state_digest_send(struct kvapp_node *node)
 {
-    struct digests *digests = &node->digest;
+    struct digests *digests = node->digest;
     if (node->core.role != RAFT_LEADER) {
         return;
     }
@@ -37,7 +39,7 @@ void state_digest_send(struct kvapp_node *node)
     for (size_t i = 0; i < membership->count; i++) {
         const struct raft_member *member = &membership->members[i];
         /* The entries of a split's child differ from its parent's after the cut. */
-        if (member->child != 0 && index > new_servers_limit(&node->new_servers, member->child)) {
+        if (member->child != 0 && index > new_servers_limit(node->new_servers, member->child)) {
             continue;
         }
         struct send_buffer *out = shared_send_buffer(&node->shared, member->id);
@@ -51,7 +53,7 @@ void state_digest_send(struct kvapp_node *node)
 
 int state_digest_receive(struct kvapp_node *node, uint64_t from, struct slice payload)
 {
-    struct digests *digests = &node->digest;
+    struct digests *digests = node->digest;
     struct state_digest digest;
     int err = state_digest_decode(payload, &digest);
     /* A newer digest does not replace the stored one: a follower that lags behind would never
@@ -66,7 +68,7 @@ int state_digest_receive(struct kvapp_node *node, uint64_t from, struct slice pa
 
 void state_digest_compare(struct kvapp_node *node)
 {
-    struct digests *digests = &node->digest;
+    struct digests *digests = node->digest;
     const uint64_t index = digests->held.index;
     if (index == 0 || kv_applied_index(node->machine.kv) < index) {
         return;

@@ -2,6 +2,8 @@
 
 #include "cluster/memory/ceiling.h"
 #include "cluster/node.h"
+#include "cluster/quarantine/quarantine.h"
+#include "cluster/snapshots/snapshots.h"
 #include "store/commands/store.h"
 #include "store/executor/executor.h"
 
@@ -200,7 +202,7 @@ static void detect_shortage(struct state_machine *machine)
     const struct kvapp_node *node = node_of(machine);
     const uint64_t now_ms = shared_now_ms(machine->shared);
     const bool is_new = machine->missing_since_ms == 0;
-    if (memory_wanted(&node->memory) == 0 || (is_new && snapshot_holds_state(&node->snapshot))) {
+    if (memory_wanted(&node->memory) == 0 || (is_new && snapshot_holds_state(node->snapshot))) {
         machine->reclaim_until_ms = 0;
         return;
     }
@@ -237,7 +239,7 @@ static void note_memory(struct state_machine *machine)
 static bool may_end(struct state_machine *machine)
 {
     struct kvapp_node *node = node_of(machine);
-    machine->has_returned = quarantine_is_alarmed(&node->quarantine) && !watchdog_end_alarm(node);
+    machine->has_returned = quarantine_is_alarmed(node->quarantine) && !watchdog_end_alarm(node);
     return !machine->has_returned;
 }
 

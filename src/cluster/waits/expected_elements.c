@@ -22,6 +22,7 @@
 #include "base/amounts.h"
 #include "cluster/node.h"
 #include "cluster/waits/queued_wait.h"
+#include "cluster/waits/waits.h"
 #include "store/commands/call.h"
 #include "store/encoding/command_iterator.h"
 #include "store/tree/item.h"
@@ -115,7 +116,7 @@ static bool is_opaque(const struct wait_queue *queue, const struct command *comm
 
 static void expect(struct kvapp_node *node, uint64_t index, const struct command *command)
 {
-    struct wait_queue *queue = &node->waits.queue;
+    struct wait_queue *queue = &node->waits->queue;
     struct expected_write write = {.index = index};
     struct waited_key *key = filled_key(queue, command, &write.count);
     if (key == NULL) {
@@ -148,7 +149,7 @@ static bool has_opaque(const struct wait_queue *queue, const struct command *ent
 
 void wait_queue_staged(struct kvapp_node *node, uint64_t index, struct slice command)
 {
-    struct wait_queue *queue = &node->waits.queue;
+    struct wait_queue *queue = &node->waits->queue;
     struct command entry;
     /* While no client waits, writes are not even decoded. */
     if (!queue->notes_written || command_decode(command, &entry) != 0 ||

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "cluster/node.h"
+#include "cluster/waits/waits.h"
 #include "store/commands/call.h"
 #include "store/encoding/command_iterator.h"
 
@@ -83,7 +84,7 @@ bool held_replies_add(struct kvapp_node *node, uint64_t cause, const struct requ
 {
     const bool is_held = cause != 0 && node->shared.state == NODE_SERVING;
     if (is_held) {
-        held_replies_hold(&node->waits.queue.held, cause, request, reply, HELD_MS_MAX);
+        held_replies_hold(&node->waits->queue.held, cause, request, reply, HELD_MS_MAX);
     }
     return is_held;
 }

@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "base/mutation.h"
 #include "cluster/node.h"
+#include "cluster/waits/waits.h"
 #include "store/commands/call.h"
 #include "store/tree/item.h"
 
@@ -293,7 +294,7 @@ static void link_key(struct key_link *link)
 static uint64_t begin_ms(const struct kvapp_node *node, uint64_t from,
                          const struct wait_message *message)
 {
-    const struct list *order = &node->waits.queue.order;
+    const struct list *order = &node->waits->queue.order;
     const uint64_t own_ms = minus(shared_now_ms(&node->shared), message->waited_ms);
     for (const struct list *at = order->prev; at != order; at = at->prev) {
         const struct queued_wait *other = CONTAINER_OF(at, struct queued_wait, order);
@@ -331,20 +332,20 @@ struct queued_wait *queued_wait_new(struct kvapp_node *node, uint64_t from,
         CHECK(command_keys_next(&keys, &key));
         list_init(&link->link);
         link->wait = wait;
-        link->key = add_key(&node->waits.queue, keys.database, row->waits_for, key, 0);
+        link->key = add_key(&node->waits->queue, keys.database, row->waits_for, key, 0);
         if (row->waits_for == TYPE_STREAM) {
-            link->key = add_child(&node->waits.queue, link->key, reader_hash);
+            link->key = add_child(&node->waits->queue, link->key, reader_hash);
         }
         link_key(link);
-        waited_key_mark(&node->waits.queue, link->key, NO_CAUSE);
+        waited_key_mark(&node->waits->queue, link->key, NO_CAUSE);
     }
     if (command_keys_next(&keys, &key)) {
-        wait->destination = add_key(&node->waits.queue, keys.database, TYPE_DESTINATION, key, 0);
+        wait->destination = add_key(&node->waits->queue, keys.database, TYPE_DESTINATION, key, 0);
         wait->destination->count++;
-        node->waits.queue.move_count++;
+        node->waits->queue.move_count++;
     }
     list_init(&wait->order);
-    list_push(&node->waits.queue.order, &wait->order);
-    hash_table_insert(&node->waits.queue.waits, &wait->node, wait->id);
+    list_push(&node->waits->queue.order, &wait->order);
+    hash_table_insert(&node->waits->queue.waits, &wait->node, wait->id);
     return wait;
 }

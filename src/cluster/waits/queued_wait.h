@@ -6,6 +6,7 @@
 #define CLUSTER_WAITS_QUEUED_WAIT_H
 
 #include "cluster/node.h"
+#include "cluster/waits/wait_queue.h"
 #include "store/commands/waits.h"
 
 #define NO_CAUSE UINT64_MAX /* No reply is held for the wait (held_replies.h). */

@@ -3,8 +3,11 @@
 #include "base/amounts.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "cluster/interface/submit.h"
 #include "cluster/node.h"
+#include "cluster/reads/reads.h"
 #include "cluster/waits/stream_ends.h"
+#include "cluster/waits/waits.h"
 #include "store/commands/call.h"
 #include "store/commands/waits.h"
 #include "store/encoding/reply_value.h"
@@ -158,15 +161,15 @@ static void begin(struct kvapp_node *node, struct stream_wait *wait)
     for (command_keys_begin(&keys, &command); command_keys_next(&keys, &key);) {
         struct stream_link *link = &wait->keys[wait->key_count++];
         link->wait = wait;
-        link_stream(&node->waits.streams, link,
+        link_stream(&node->waits->streams, link,
                     hash_bytes_seeded(key.data, key.size, keys.database));
     }
     request_note(&wait->request, STEP_FOUND_NOTHING, node->config.id);
     wait->state = STREAM_WAITS;
-    node->waits.streams.is_behind = false; /* The next turn looks again. */
+    node->waits->streams.is_behind = false; /* The next turn looks again. */
     wait->written = wait->key_count;
-    set_deadline(&node->waits.streams, wait, wait->until_ms);
-    mark_ready(&node->waits.streams, wait); /* There may be entries since the first read. */
+    set_deadline(&node->waits->streams, wait, wait->until_ms);
+    mark_ready(&node->waits->streams, wait); /* There may be entries since the first read. */
     node->shared.more_work = true;
 }
 
@@ -175,9 +178,9 @@ static void pause_wait(struct kvapp_node *node, struct stream_wait *wait)
 {
     const uint64_t due_ms = shared_now_ms(&node->shared) +
                             PAUSE_HEARTBEATS * (uint64_t)node->config.timing.heartbeat_ms;
-    forget_keys(&node->waits.streams, wait);
+    forget_keys(&node->waits->streams, wait);
     wait->state = STREAM_PAUSED;
-    set_deadline(&node->waits.streams, wait,
+    set_deadline(&node->waits->streams, wait,
                  wait->until_ms != 0 && wait->until_ms < due_ms ? wait->until_ms : due_ms);
 }
 
@@ -236,7 +239,7 @@ static bool is_over(const struct kvapp_node *node, const struct stream_wait *wai
 static void read_failed(struct kvapp_node *node, struct stream_wait *wait,
                         const struct request *request, int status)
 {
-    struct stream_waits *waits = &node->waits.streams;
+    struct stream_waits *waits = &node->waits->streams;
     const bool is_too_large = request->is_forwarded && status == KV_ERR_REPLY_TOO_LARGE;
     const bool is_behind =
         !request->is_forwarded && status == KV_ERR_NOT_LEADER && needs_leader(node, wait);
@@ -258,7 +261,7 @@ static void on_read(struct caller *caller, const struct request *request,
                     const struct result *result)
 {
     struct kvapp_node *node = caller->node;
-    struct stream_waits *waits = &node->waits.streams;
+    struct stream_waits *waits = &node->waits->streams;
     struct stream_wait *wait = find(waits, request->id);
     if (wait == NULL || wait->is_ended) {
         return; /* The client is gone, or gets an error. */
@@ -293,20 +296,20 @@ void stream_waits_add(struct kvapp_node *node, const struct request *request, st
     buf_append_slice(&wait->command, command);
     list_init(&wait->all);
     list_init(&wait->ready);
-    list_push(&node->waits.streams.all, &wait->all);
-    hash_table_insert(&node->waits.streams.waits, &wait->node, id);
+    list_push(&node->waits->streams.all, &wait->all);
+    hash_table_insert(&node->waits->streams.waits, &wait->node, id);
     request->caller->wait = id;
-    read_first(&node->waits.streams, wait);
+    read_first(&node->waits->streams, wait);
 }
 
 /* Ends the wait in the next turn. Without a text, the client is gone. */
 static bool end(struct kvapp_node *node, const struct caller *caller, struct slice error)
 {
-    struct stream_wait *wait = find(&node->waits.streams, caller->wait);
+    struct stream_wait *wait = find(&node->waits->streams, caller->wait);
     if (wait != NULL && !wait->is_ended) {
         wait->is_ended = true;
         buf_append_slice(&wait->error, error);
-        mark_ready(&node->waits.streams, wait);
+        mark_ready(&node->waits->streams, wait);
         node->shared.more_work = true;
     }
     return wait != NULL;
@@ -324,11 +327,11 @@ bool stream_waits_refuse(struct kvapp_node *node, const struct caller *caller, s
 
 bool stream_waits_time_out(struct kvapp_node *node, const struct caller *caller)
 {
-    struct stream_wait *wait = find(&node->waits.streams, caller->wait);
+    struct stream_wait *wait = find(&node->waits->streams, caller->wait);
     if (wait != NULL && wait->found_nothing && wait->state != STREAM_LAST_READ) {
         const bool is_reading = wait->state != STREAM_WAITS && wait->state != STREAM_PAUSED;
         wait->until_ms = shared_now_ms(&node->shared);
-        set_deadline(&node->waits.streams, wait,
+        set_deadline(&node->waits->streams, wait,
                      wait->until_ms + (is_reading ? LEADER_TIME_MS : 0));
         node->shared.more_work = true;
     }
@@ -359,20 +362,20 @@ static void take_written(struct kvapp_node *node)
         const uint8_t database = reader_u8(&reader);
         const struct slice key = reader_sized(&reader);
         struct waited_stream *stream =
-            find_stream(&node->waits.streams, hash_bytes_seeded(key.data, key.size, database));
+            find_stream(&node->waits->streams, hash_bytes_seeded(key.data, key.size, database));
         if (database == WRITTEN_ALL) {
-            mark_all_ready(&node->waits.streams);
+            mark_all_ready(&node->waits->streams);
         }
-        if (stream == NULL || stream->marked_turn == node->waits.streams.turn) {
+        if (stream == NULL || stream->marked_turn == node->waits->streams.turn) {
             continue;
         }
-        stream->marked_turn = node->waits.streams.turn;
+        stream->marked_turn = node->waits->streams.turn;
         for (struct list *at = stream->links.next; at != &stream->links; at = at->next) {
             const struct stream_link *link = CONTAINER_OF(at, struct stream_link, link);
             if (list_empty(&link->wait->ready)) {
                 link->wait->written = (size_t)(link - link->wait->keys);
             }
-            mark_ready(&node->waits.streams, link->wait);
+            mark_ready(&node->waits->streams, link->wait);
         }
     }
 }
@@ -380,9 +383,9 @@ static void take_written(struct kvapp_node *node)
 /* The state machine is another one: this server has begun, or loaded a snapshot. */
 static void take_state(struct kvapp_node *node)
 {
-    node->waits.streams.kv = node_kv(node);
-    node->waits.streams.notes_written = false;
-    mark_all_ready(&node->waits.streams);
+    node->waits->streams.kv = node_kv(node);
+    node->waits->streams.notes_written = false;
+    mark_all_ready(&node->waits->streams);
 }
 
 /* Answers the client if one of its streams has entries for it. Like Redis, the answer has only this
@@ -410,9 +413,9 @@ static bool read_key(struct kvapp_node *node, struct stream_wait *wait, size_t p
     const bool has_answer = result.is_out_of_memory ||
                             (!reply_is_null(&result.reply) && !reply_is_error(&result.reply));
     if (has_answer) {
-        node->waits.streams.turn_size += result.reply.data.size;
+        node->waits->streams.turn_size += result.reply.data.size;
         request_note(&wait->request, STEP_OFFERED, node->config.id);
-        finish(&node->waits.streams, wait, &result);
+        finish(&node->waits->streams, wait, &result);
     }
     buf_done(&one);
     return has_answer;
@@ -426,10 +429,10 @@ static void read_again(struct kvapp_node *node, struct stream_wait *wait)
         buf_put_u8(&value, VALUE_ERROR);
         buf_put_sized(&value, buf_slice(&wait->error));
         const struct result result = {.reply.data = buf_slice(&value)};
-        finish(&node->waits.streams, wait, &result);
+        finish(&node->waits->streams, wait, &result);
         buf_done(&value);
     } else if (wait->is_ended) {
-        fail(&node->waits.streams, wait, KV_ERR_CONNECTION);
+        fail(&node->waits->streams, wait, KV_ERR_CONNECTION);
     } else if (wait->state == STREAM_WAITS) {
         wait->written = wait->key_count;
         if (first < wait->key_count && read_key(node, wait, first)) {
@@ -448,19 +451,19 @@ static void go_on(struct kvapp_node *node, struct stream_wait *wait)
 {
     const bool is_paused = wait->state == STREAM_PAUSED;
     if (is_paused && !is_over(node, wait)) {
-        read_first(&node->waits.streams, wait);
+        read_first(&node->waits->streams, wait);
     } else if (wait->state == STREAM_WAITS || (is_paused && wait->found_nothing)) {
-        set_deadline(&node->waits.streams, wait, shared_now_ms(&node->shared) + LEADER_TIME_MS);
-        read_all(&node->waits.streams, wait, STREAM_LAST_READ);
+        set_deadline(&node->waits->streams, wait, shared_now_ms(&node->shared) + LEADER_TIME_MS);
+        read_all(&node->waits->streams, wait, STREAM_LAST_READ);
     } else {
-        fail(&node->waits.streams, wait, KV_ERR_NO_LEADER);
+        fail(&node->waits->streams, wait, KV_ERR_NO_LEADER);
     }
 }
 
 /* A server that is far behind would not see new entries in its own state. */
 static void pause_if_behind(struct kvapp_node *node)
 {
-    struct stream_waits *waits = &node->waits.streams;
+    struct stream_waits *waits = &node->waits->streams;
     const bool was_behind = waits->is_behind;
     waits->is_behind = reads_need_leader(node);
     for (struct list *at = waits->all.next; waits->is_behind && !was_behind && at != &waits->all;
@@ -476,8 +479,8 @@ static void pause_if_behind(struct kvapp_node *node)
 static void end_abandoned(struct kvapp_node *node)
 {
     const bool is_pressed = memory_was_pressed(&node->memory);
-    for (struct list *at = node->waits.streams.ready.next;
-         is_pressed && at != &node->waits.streams.ready;) {
+    for (struct list *at = node->waits->streams.ready.next;
+         is_pressed && at != &node->waits->streams.ready;) {
         struct stream_wait *wait = CONTAINER_OF(at, struct stream_wait, ready);
         at = at->next;
         if (wait->is_ended) {
@@ -490,17 +493,17 @@ static void end_abandoned(struct kvapp_node *node)
 /* Charges the turn for a wait. Returns false if the wait must be left to the next turn. */
 static bool fits_turn(struct kvapp_node *node, const struct stream_wait *wait)
 {
-    if (node->waits.streams.turn_size >= TURN_SIZE_MAX) {
+    if (node->waits->streams.turn_size >= TURN_SIZE_MAX) {
         node->shared.more_work = true;
         return false;
     }
-    node->waits.streams.turn_size += TURN_SIZE_MAX / TURN_WAITS_MAX + wait->command.size;
+    node->waits->streams.turn_size += TURN_SIZE_MAX / TURN_WAITS_MAX + wait->command.size;
     return true;
 }
 
 void stream_waits_step(struct kvapp_node *node)
 {
-    struct stream_waits *waits = &node->waits.streams;
+    struct stream_waits *waits = &node->waits->streams;
     const bool is_used = !list_empty(&waits->all);
     if (waits->kv != node_kv(node)) {
         take_state(node);

@@ -1,6 +1,10 @@
 /* Sends the commands of blocked clients, and handles their results: see waits.h. */
+#include "cluster/cluster_clock.h"
+#include "cluster/interface/submit.h"
 #include "cluster/node.h"
+#include "cluster/reads/reads.h"
 #include "cluster/waits/own_wait.h"
+#include "cluster/waits/waits.h"
 #include "store/commands/call.h"
 #include "store/commands/waits.h"
 #include "store/encoding/reply_value.h"
@@ -13,7 +17,7 @@ static void finish_without_element(struct kvapp_node *node, struct own_wait *wai
 {
     const struct result nothing = waits_nothing(node_kv(node));
     own_wait_forget(node, wait);
-    own_wait_finish(&node->waits, wait, &nothing);
+    own_wait_finish(node->waits, wait, &nothing);
 }
 
 /* ---- sending the command ---- */
@@ -41,7 +45,7 @@ static bool send_command(struct kvapp_node *node, struct own_wait *wait)
     struct buf command = {0};
     make_command(wait, &command);
     const struct request request = {
-        .caller = &node->waits.caller,
+        .caller = &node->waits->caller,
         .id = wait->id,
         .user = wait->request.user,
         .started_us = io_now_us(node->io),
@@ -65,7 +69,7 @@ static bool send_command(struct kvapp_node *node, struct own_wait *wait)
 
 void waits_send_unsent(struct kvapp_node *node)
 {
-    struct waits *waits = &node->waits;
+    struct waits *waits = node->waits;
     struct list later;
     bool is_reached = true;
     list_init(&later);
@@ -97,11 +101,11 @@ static void send_again(struct kvapp_node *node, struct own_wait *wait)
         own_wait_fail(node, wait, KV_ERR_STOPPED);
         return;
     }
-    if (list_empty(&node->waits.paused)) {
-        node->waits.retry_ms = shared_now_ms(&node->shared) + node->config.timing.heartbeat_ms;
+    if (list_empty(&node->waits->paused)) {
+        node->waits->retry_ms = shared_now_ms(&node->shared) + node->config.timing.heartbeat_ms;
     }
     wait->state = WAIT_UNSENT;
-    own_wait_move(&node->waits.paused, wait);
+    own_wait_move(&node->waits->paused, wait);
 }
 
 /* ---- asking for the present state ---- */
@@ -112,7 +116,7 @@ static void check(struct kvapp_node *node, struct own_wait *wait)
     own_wait_forget(node, wait);
     list_remove(&wait->link);
     wait->state = WAIT_CHECKED;
-    submit_barrier(&node->waits.caller, wait->id, true);
+    submit_barrier(&node->waits->caller, wait->id, true);
 }
 
 void own_wait_time_out(struct kvapp_node *node, struct own_wait *wait)
@@ -121,8 +125,9 @@ void own_wait_time_out(struct kvapp_node *node, struct own_wait *wait)
     const uint64_t leader_ms = leader_deadline_ms(node, now_ms);
     const uint64_t until_ms = now_ms + LEADER_TIME_MS;
     wait->is_timed_out = true;
-    heap_remove(&node->waits.deadlines, &wait->deadline);
-    heap_push(&node->waits.deadlines, &wait->deadline, leader_ms < until_ms ? leader_ms : until_ms);
+    heap_remove(&node->waits->deadlines, &wait->deadline);
+    heap_push(&node->waits->deadlines, &wait->deadline,
+              leader_ms < until_ms ? leader_ms : until_ms);
 }
 
 /* Lets the leader execute the command once more, without waiting. */
@@ -130,7 +135,7 @@ static void send_final(struct kvapp_node *node, struct own_wait *wait)
 {
     wait->is_final = true;
     wait->state = WAIT_UNSENT;
-    own_wait_move(&node->waits.unsent, wait);
+    own_wait_move(&node->waits->unsent, wait);
     node->shared.more_work = true;
 }
 
@@ -143,7 +148,7 @@ void own_wait_check_at_end(struct kvapp_node *node, struct own_wait *wait)
     if (reads_need_leader(node)) {
         /* This server would not have the present state in time. */
         own_wait_forget(node, wait);
-        own_wait_set_blocked(&node->waits, wait,
+        own_wait_set_blocked(node->waits, wait,
                              false); /* Any of the keys may have an element by now. */
         wait->awaited_revision = 0;
         send_final(node, wait);
@@ -162,10 +167,10 @@ static void queue(struct kvapp_node *node, struct own_wait *wait, uint64_t revis
     } else {
         request_note(&wait->request, STEP_FOUND_NOTHING, node->core.leader);
         wait->state = WAIT_QUEUED;
-        own_wait_set_blocked(&node->waits, wait, true);
+        own_wait_set_blocked(node->waits, wait, true);
         wait->awaited_revision = revision;
         if (!wait->is_queued) {
-            own_wait_move(&node->waits.untold, wait);
+            own_wait_move(&node->waits->untold, wait);
             node->shared.more_work = true;
         }
     }
@@ -210,7 +215,7 @@ static void decide(struct kvapp_node *node, struct own_wait *wait)
     } else if (wait->meets_wrong_type && !wait->has_wrong_source) {
         own_wait_finish_with_error(node, wait, buf_slice(&wait->error));
     } else if (has_element && wait->is_timed_out) {
-        own_wait_set_blocked(&node->waits, wait, true);
+        own_wait_set_blocked(node->waits, wait, true);
         wait->key = place;
         send_final(node, wait);
     } else if (wait->is_timed_out) {
@@ -262,7 +267,7 @@ static void take_error(struct kvapp_node *node, struct own_wait *wait, const str
     } else if (is_wrong_type && !wait->is_final && !has_destination(wait)) {
         queue(node, wait, result->reply.revision);
     } else if (!is_wrong_type || wait->is_final || reads_need_leader(node)) {
-        own_wait_finish(&node->waits, wait, result);
+        own_wait_finish(node->waits, wait, result);
     } else {
         wait->meets_wrong_type = true;
         buf_clear(&wait->error);
@@ -293,7 +298,7 @@ static void take_answer(struct kvapp_node *node, struct own_wait *wait, const st
     } else {
         wait->is_queued = wait->is_queued && (reply->status != 0 || wait->is_final);
         own_wait_forget(node, wait);
-        own_wait_finish(&node->waits, wait, result);
+        own_wait_finish(node->waits, wait, result);
     }
 }
 
@@ -301,7 +306,7 @@ void waits_on_answer(struct caller *caller, const struct request *request,
                      const struct result *result)
 {
     struct kvapp_node *node = caller->node;
-    struct own_wait *wait = own_wait_find(&node->waits, request->id);
+    struct own_wait *wait = own_wait_find(node->waits, request->id);
     if (wait == NULL || wait->is_ended) {
         return; /* The client is gone, or gets an error. */
     }

@@ -2,13 +2,14 @@
 #include "base/mutation.h"
 #include "cluster/node.h"
 #include "cluster/waits/own_wait.h"
+#include "cluster/waits/waits.h"
 #include "store/commands/call.h"
 #include "store/commands/check.h"
 
 /* Returns the server that has the queue: the leader, or this one. */
 static uint64_t queue_server(const struct kvapp_node *node)
 {
-    return node->waits.queue.term != 0 ? node->config.id : node->core.leader;
+    return node->waits->queue.term != 0 ? node->config.id : node->core.leader;
 }
 
 /* Returns false if the leader cannot be reached now. */
@@ -68,8 +69,8 @@ static void tell_all_again(struct waits *waits)
 
 void waits_lost(struct kvapp_node *node, uint64_t id)
 {
-    if (id == node->waits.told) {
-        node->waits.must_tell_again = true;
+    if (id == node->waits->told) {
+        node->waits->must_tell_again = true;
         node->shared.more_work = true;
     }
     wait_queue_lost(node, id);
@@ -77,9 +78,9 @@ void waits_lost(struct kvapp_node *node, uint64_t id)
 
 void waits_offered(struct kvapp_node *node, const struct wait_offer *offer)
 {
-    struct own_wait *wait = own_wait_find(&node->waits, offer->id);
+    struct own_wait *wait = own_wait_find(node->waits, offer->id);
     if (wait == NULL) {
-        buf_put_u64(&node->waits.forgotten, offer->id);
+        buf_put_u64(&node->waits->forgotten, offer->id);
     } else if (wait->state != WAIT_QUEUED || wait->is_ended) {
         return; /* The leader will hear of it. */
     } else if (offer->reason != OFFER_ELEMENT) {
@@ -92,7 +93,7 @@ void waits_offered(struct kvapp_node *node, const struct wait_offer *offer)
         wait->state = WAIT_UNSENT;
         /* The rights of the client may have changed before the element came. */
         wait->awaited_revision = node->core.commit_index + kv_skipped_revisions(node_kv(node));
-        own_wait_move(&node->waits.unsent, wait);
+        own_wait_move(&node->waits->unsent, wait);
     }
     node->shared.more_work = true;
 }
@@ -139,7 +140,7 @@ int waits_received(struct kvapp_node *node, uint64_t from, const struct frame *f
 
 void waits_tell_forgotten(struct kvapp_node *node)
 {
-    struct buf *forgotten = &node->waits.forgotten;
+    struct buf *forgotten = &node->waits->forgotten;
     size_t told = 0;
     while (told < forgotten->size && tell_end(node, get_u64(forgotten->data + told))) {
         told += sizeof(uint64_t);
@@ -149,7 +150,7 @@ void waits_tell_forgotten(struct kvapp_node *node)
 
 void waits_tell_untold(struct kvapp_node *node)
 {
-    struct waits *waits = &node->waits;
+    struct waits *waits = node->waits;
     const uint64_t term = raft_term(node->core.raft);
     const uint64_t server = queue_server(node);
     if (server != 0 && (server != waits->told || term != waits->told_term)) {

@@ -2,13 +2,14 @@
 
 #include "cluster/node.h"
 #include "cluster/waits/queued_wait.h"
+#include "cluster/waits/waits.h"
 
 /* ---- messages ---- */
 
 /* A message may arrive late, after its server has told another leader. */
 void wait_queue_add(struct kvapp_node *node, uint64_t from, const struct wait_message *message)
 {
-    struct wait_queue *queue = &node->waits.queue;
+    struct wait_queue *queue = &node->waits->queue;
     if (queue->term == 0 || message->term != queue->term) {
         return; /* The server tells the next leader. */
     }
@@ -23,15 +24,15 @@ void wait_queue_add(struct kvapp_node *node, uint64_t from, const struct wait_me
 
 void wait_queue_give_up(struct kvapp_node *node, uint64_t id)
 {
-    struct queued_wait *wait = queued_wait_find(&node->waits.queue, id);
+    struct queued_wait *wait = queued_wait_find(&node->waits->queue, id);
     if (wait != NULL) {
-        queued_wait_remove(&node->waits.queue, wait);
+        queued_wait_remove(&node->waits->queue, wait);
     }
 }
 
 void wait_queue_lost(struct kvapp_node *node, uint64_t from)
 {
-    struct wait_queue *queue = &node->waits.queue;
+    struct wait_queue *queue = &node->waits->queue;
     struct peer_view peer;
     struct list *next;
     const bool is_connected = shared_find_peer(&node->shared, from, &peer) && peer.is_connected;
@@ -51,7 +52,7 @@ void wait_queue_lost(struct kvapp_node *node, uint64_t from)
 /* The state machine is another one: this server has started, or loaded a snapshot. */
 static void take_state(struct kvapp_node *node)
 {
-    struct wait_queue *queue = &node->waits.queue;
+    struct wait_queue *queue = &node->waits->queue;
     queue->kv = node_kv(node);
     queue->notes_written = false;
     for (struct list *at = queue->order.next; at != &queue->order; at = at->next) {
@@ -70,7 +71,7 @@ static void close_queue(struct wait_queue *queue)
 
 void wait_queue_update(struct kvapp_node *node)
 {
-    struct wait_queue *queue = &node->waits.queue;
+    struct wait_queue *queue = &node->waits->queue;
     const uint64_t term =
         raft_role(node->core.raft) == RAFT_LEADER ? raft_term(node->core.raft) : 0;
     if (queue->term != term) {

@@ -1,7 +1,10 @@
 /* Decides which wait gets which element: see wait_queue.h. */
 #include "base/amounts.h"
+#include "cluster/cluster_clock.h"
+#include "cluster/interface/submit.h"
 #include "cluster/node.h"
 #include "cluster/waits/queued_wait.h"
+#include "cluster/waits/waits.h"
 #include "store/commands/call.h"
 #include "store/commands/waits.h"
 #include "store/encoding/reply_value.h"
@@ -32,14 +35,14 @@ static void offer(struct kvapp_node *node, const struct key_link *link,
     const struct wait_offer message = {
         .id = wait->id, .key = (uint32_t)(link - wait->keys), .reason = reason};
     if (wait->from == node->config.id) {
-        queued_wait_begin(&node->waits.queue, wait, link->key);
+        queued_wait_begin(&node->waits->queue, wait, link->key);
         waits_offered(node, &message);
     } else {
         struct send_buffer *out = shared_send_buffer(&node->shared, wait->from);
         if (out == NULL) {
             return;
         }
-        queued_wait_begin(&node->waits.queue, wait, link->key);
+        queued_wait_begin(&node->waits->queue, wait, link->key);
         wait_offer_encode(&message, send_buffer_begin(out));
         send_buffer_end(out);
     }
@@ -88,7 +91,7 @@ static struct waited_key *offer_in_order(struct kvapp_node *node, const struct k
         return NULL; /* The client's server is disconnected, so the key must not wait for it. */
     }
     struct waited_key *preferred = wait_order_preferred(node, link);
-    if (wait_order_follows_move(&node->waits.queue, link) ||
+    if (wait_order_follows_move(&node->waits->queue, link) ||
         (preferred != NULL && preferred->is_deferred)) {
         link->key->is_deferred = true;
         return NULL;
@@ -110,7 +113,7 @@ static struct waited_key *serve_key(struct kvapp_node *node, struct waited_key *
         cursor.left = waited_key_count(node, key);
         /* An empty key keeps its place among the ready keys if a move may still fill it. */
         const struct key_link *first = CONTAINER_OF(cursor.at, struct key_link, link);
-        key->is_deferred = cursor.left == 0 && wait_order_follows_move(&node->waits.queue, first);
+        key->is_deferred = cursor.left == 0 && wait_order_follows_move(&node->waits->queue, first);
     }
     for (; cursor.at != &key->waits && (cursor.left > 0 || key->parked > 0);
          cursor.at = cursor.at->next) {
@@ -138,14 +141,14 @@ static struct waited_key *serve_key(struct kvapp_node *node, struct waited_key *
 static void plan_claim(struct kvapp_node *node, uint64_t pause_ms)
 {
     const uint64_t claim_ms = shared_now_ms(&node->shared) + pause_ms;
-    if (node->waits.queue.claim_ms == 0 || claim_ms < node->waits.queue.claim_ms) {
-        node->waits.queue.claim_ms = claim_ms;
+    if (node->waits->queue.claim_ms == 0 || claim_ms < node->waits->queue.claim_ms) {
+        node->waits->queue.claim_ms = claim_ms;
     }
 }
 
 static void mark_claims(struct kvapp_node *node)
 {
-    struct wait_queue *queue = &node->waits.queue;
+    struct wait_queue *queue = &node->waits->queue;
     if (queue->claim_ms == 0 || queue->claim_ms > shared_now_ms(&node->shared)) {
         return;
     }
@@ -201,9 +204,9 @@ static void serve_stream(struct kvapp_node *node, struct waited_key *key)
 /* A wait whose server does not answer keeps its place, but others may take the element. */
 static void expire_offers(struct kvapp_node *node)
 {
-    while (!list_empty(&node->waits.queue.offered)) {
+    while (!list_empty(&node->waits->queue.offered)) {
         struct queued_wait *wait =
-            CONTAINER_OF(node->waits.queue.offered.next, struct queued_wait, serving);
+            CONTAINER_OF(node->waits->queue.offered.next, struct queued_wait, serving);
         const uint64_t cause = wait->cause;
         if (wait->late_ms > shared_now_ms(&node->shared)) {
             break;
@@ -211,7 +214,7 @@ static void expire_offers(struct kvapp_node *node)
         list_remove(&wait->serving);
         wait->is_late = true;
         wait->cause = NO_CAUSE;
-        queued_wait_mark(&node->waits.queue, wait, cause);
+        queued_wait_mark(&node->waits->queue, wait, cause);
     }
 }
 
@@ -232,7 +235,7 @@ static bool has_element_for(struct kvapp_node *node, uint8_t database, unsigned 
 {
     bool is_other = false;
     uint64_t left = wait_element_count(kv_store(node_kv(node)), database, bytes, type, &is_other);
-    const struct waited_key *key = waited_key_find(&node->waits.queue, database, type, bytes);
+    const struct waited_key *key = waited_key_find(&node->waits->queue, database, type, bytes);
     if (is_other || key == NULL || wait != NULL || left > key->wanted) {
         return is_other || left > 0; /* The client of a key with another type gets an error. */
     }
@@ -309,19 +312,19 @@ static bool take_command(struct wait_queue *queue, struct queued_wait *wait,
 static void refuse_parked(struct kvapp_node *node, uint64_t from)
 {
     struct list *next;
-    for (struct list *at = node->waits.queue.logged.next; at != &node->waits.queue.logged;
+    for (struct list *at = node->waits->queue.logged.next; at != &node->waits->queue.logged;
          at = next) {
         struct queued_wait *wait = CONTAINER_OF(at, struct queued_wait, serving);
         next = at->next;
         if (wait->is_parked && wait->from == from) {
-            queued_wait_reset(&node->waits.queue, wait);
+            queued_wait_reset(&node->waits->queue, wait);
         }
     }
 }
 
 bool wait_queue_answers(struct kvapp_node *node, const struct request *request, struct slice bytes)
 {
-    struct wait_queue *queue = &node->waits.queue;
+    struct wait_queue *queue = &node->waits->queue;
     struct command command;
     if (operation_is_purge(bytes.data[0]) && request->context != 0) {
         refuse_parked(node, request->context);
@@ -332,7 +335,7 @@ bool wait_queue_answers(struct kvapp_node *node, const struct request *request, 
     struct queued_wait *wait = queued_wait_find(queue, (uint64_t)command.last);
     if (!kv_is_suspended(node_kv(node)) && !finds_something(node, &command, bytes, wait)) {
         if (wait != NULL) {
-            queued_wait_reset(&node->waits.queue, wait);
+            queued_wait_reset(&node->waits->queue, wait);
         }
         const struct result nothing = waits_nothing(node_kv(node));
         request_finish(request, &nothing);
@@ -355,7 +358,7 @@ static void stream_written(struct kvapp_node *node, struct waited_key *stream, u
     const bool is_lost = is_stream_lost(node, stream);
     for (struct list *at = stream->children.next; at != &stream->children; at = at->next) {
         struct waited_key *key = CONTAINER_OF(at, struct waited_key, sibling);
-        waited_key_mark(&node->waits.queue, key, cause);
+        waited_key_mark(&node->waits->queue, key, cause);
         for (struct list *one = key->waits.next; is_lost && one != &key->waits; one = one->next) {
             offer(node, CONTAINER_OF(one, struct key_link, link), OFFER_LOST_STREAM);
         }
@@ -374,13 +377,13 @@ static bool has_something(struct kvapp_node *node, const struct waited_key *key)
  * would change the order in which moves fill them. */
 static void all_written(struct kvapp_node *node, uint64_t cause)
 {
-    for (struct list *at = node->waits.queue.order.next; at != &node->waits.queue.order;
+    for (struct list *at = node->waits->queue.order.next; at != &node->waits->queue.order;
          at = at->next) {
         struct queued_wait *wait = CONTAINER_OF(at, struct queued_wait, order);
         for (const struct key_link *link = wait->keys; link < wait->keys + wait->key_count;
              link++) {
             if (has_something(node, link->key)) {
-                waited_key_mark(&node->waits.queue, link->key, cause);
+                waited_key_mark(&node->waits->queue, link->key, cause);
             }
             if (link->key->type == TYPE_STREAM && is_stream_lost(node, link->key)) {
                 offer(node, link, OFFER_LOST_STREAM);
@@ -399,7 +402,7 @@ uint64_t wait_queue_written(struct kvapp_node *node, uint64_t index)
     struct reader reader = reader_of(kv_journal_take(node_kv(node), JOURNAL_ELEMENTS));
     const struct queued_wait *served =
         reader.left == 0 ? NULL
-                         : queued_wait_find(&node->waits.queue, kv_served_wait(node_kv(node)));
+                         : queued_wait_find(&node->waits->queue, kv_served_wait(node_kv(node)));
     const uint64_t cause = served != NULL && served->cause != NO_CAUSE ? served->cause : index;
     bool is_waited = false;
     while (reader.left > 0) {
@@ -407,7 +410,8 @@ uint64_t wait_queue_written(struct kvapp_node *node, uint64_t index)
         const struct slice bytes = reader_sized(&reader);
         static const unsigned types[] = {TYPE_LIST, TYPE_SORTED_SET, TYPE_STREAM};
         for (size_t i = 0; i < sizeof types / sizeof types[0]; i++) {
-            struct waited_key *key = waited_key_find(&node->waits.queue, database, types[i], bytes);
+            struct waited_key *key =
+                waited_key_find(&node->waits->queue, database, types[i], bytes);
             /* What serves a wait only takes something from its key. */
             if (key == NULL || (served != NULL && is_served_from(served, key))) {
                 continue;
@@ -415,7 +419,7 @@ uint64_t wait_queue_written(struct kvapp_node *node, uint64_t index)
             if (types[i] == TYPE_STREAM) {
                 stream_written(node, key, cause);
             } else {
-                waited_key_mark(&node->waits.queue, key, cause);
+                waited_key_mark(&node->waits->queue, key, cause);
             }
             is_waited = is_waited || has_something(node, key);
         }
@@ -430,14 +434,14 @@ uint64_t wait_queue_written(struct kvapp_node *node, uint64_t index)
 void wait_queue_applied(struct kvapp_node *node, uint64_t id, const struct reply *reply)
 {
     const bool is_served = !reply_is_null(reply);
-    struct queued_wait *wait = queued_wait_find(&node->waits.queue, id);
+    struct queued_wait *wait = queued_wait_find(&node->waits->queue, id);
     if (wait != NULL && is_served) {
         /* After an error the element is still there, and its writer waits for the next client. */
         const bool has_taken = reply->status == 0 && !reply_is_error(reply);
         wait->cause = has_taken ? NO_CAUSE : wait->cause;
-        queued_wait_remove(&node->waits.queue, wait);
+        queued_wait_remove(&node->waits->queue, wait);
     } else if (wait != NULL) {
-        queued_wait_reset(&node->waits.queue, wait);
+        queued_wait_reset(&node->waits->queue, wait);
     }
 }
 
@@ -452,7 +456,7 @@ static void put_first(struct list *list, struct waited_key *key)
 /* Serves the ready keys in their order. Deferred keys stay ready. */
 static void serve_ready(struct kvapp_node *node)
 {
-    struct wait_queue *queue = &node->waits.queue;
+    struct wait_queue *queue = &node->waits->queue;
     struct list deferred;
     list_init(&deferred);
     queue->deferred_cause = NO_CAUSE;
@@ -481,7 +485,7 @@ static void serve_ready(struct kvapp_node *node)
 
 void wait_queue_serve(struct kvapp_node *node)
 {
-    struct wait_queue *queue = &node->waits.queue;
+    struct wait_queue *queue = &node->waits->queue;
     /* Until it has begun, an entry of an earlier leader may still serve a wait. */
     const bool is_used = queue->has_begun && !list_empty(&queue->order);
     queue->has_expected = false;

@@ -9,7 +9,9 @@
 
 #include "base/memory.h"
 #include "base/mutation.h"
+#include "cluster/interface/submit.h"
 #include "cluster/node.h"
+#include "cluster/quarantine/quarantine.h"
 #include "cluster/waits/own_wait.h"
 #include "store/commands/call.h"
 #include "store/encoding/reply_value.h"
@@ -51,7 +53,7 @@ void own_wait_set_blocked(struct waits *waits, struct own_wait *wait, bool is_bl
 void own_wait_forget(struct kvapp_node *node, struct own_wait *wait)
 {
     if (wait->is_queued) {
-        buf_put_u64(&node->waits.forgotten, wait->id);
+        buf_put_u64(&node->waits->forgotten, wait->id);
         wait->is_queued = false;
         node->shared.more_work = true;
     }
@@ -77,7 +79,7 @@ void own_wait_fail(struct kvapp_node *node, struct own_wait *wait, int status)
 {
     const struct result result = {.reply.status = status};
     own_wait_forget(node, wait);
-    own_wait_finish(&node->waits, wait, &result);
+    own_wait_finish(node->waits, wait, &result);
 }
 
 void own_wait_finish_with_error(struct kvapp_node *node, struct own_wait *wait, struct slice text)
@@ -87,7 +89,7 @@ void own_wait_finish_with_error(struct kvapp_node *node, struct own_wait *wait, 
     buf_put_sized(&value, text);
     const struct result result = {.reply = {.data = buf_slice(&value)}};
     own_wait_forget(node, wait);
-    own_wait_finish(&node->waits, wait, &result);
+    own_wait_finish(node->waits, wait, &result);
     buf_done(&value);
 }
 
@@ -137,8 +139,8 @@ void waits_add(const struct request *accepted, struct slice command, uint64_t ti
     const struct request parked = request_park(accepted);
     const struct request *request = &parked;
     struct kvapp_node *node = request->caller->node;
-    struct waits *waits = &node->waits;
-    if (quarantine_rejects(&request->caller->node->quarantine, request, command)) {
+    struct waits *waits = node->waits;
+    if (quarantine_rejects(request->caller->node->quarantine, request, command)) {
         return;
     }
     if (request->is_read) {
@@ -170,7 +172,7 @@ void own_wait_end(struct kvapp_node *node, struct own_wait *wait, struct slice t
     wait->is_ended = true;
     buf_clear(&wait->error);
     buf_append_slice(&wait->error, text);
-    own_wait_move(&node->waits.ended, wait);
+    own_wait_move(&node->waits->ended, wait);
     node->shared.more_work = true;
 }
 
@@ -180,7 +182,7 @@ void waits_give_up(const struct caller *caller)
     if (caller->wait == 0 || stream_waits_give_up(node, caller)) {
         return;
     }
-    struct own_wait *wait = own_wait_find(&node->waits, caller->wait);
+    struct own_wait *wait = own_wait_find(node->waits, caller->wait);
     if (wait != NULL) {
         own_wait_end(node, wait, slice_of(NULL, 0));
     }
@@ -193,7 +195,7 @@ static bool refuse(const struct caller *caller, struct slice error)
     if (caller->wait == 0 || stream_waits_refuse(node, caller, error)) {
         return caller->wait != 0;
     }
-    struct own_wait *wait = own_wait_find(&node->waits, caller->wait);
+    struct own_wait *wait = own_wait_find(node->waits, caller->wait);
     const bool may_end = wait != NULL && wait->state != WAIT_SENT && !wait->is_ended;
     if (may_end) {
         own_wait_end(node, wait, error);
@@ -203,7 +205,7 @@ static bool refuse(const struct caller *caller, struct slice error)
 
 void waits_forbid(const struct caller *caller, struct slice error)
 {
-    struct waits *waits = &caller->node->waits;
+    struct waits *waits = caller->node->waits;
     struct own_wait *wait = refuse(caller, error) ? NULL : own_wait_find(waits, caller->wait);
     if (wait != NULL && wait->refusal.size == 0) {
         buf_append_slice(&wait->refusal, error);
@@ -216,10 +218,10 @@ static void time_out(const struct caller *caller)
     if (caller->wait == 0 || stream_waits_time_out(node, caller)) {
         return;
     }
-    struct own_wait *wait = own_wait_find(&node->waits, caller->wait);
+    struct own_wait *wait = own_wait_find(node->waits, caller->wait);
     if (wait != NULL && !wait->is_timed_out && !wait->is_ended) {
-        heap_remove(&node->waits.deadlines, &wait->deadline);
-        heap_push(&node->waits.deadlines, &wait->deadline, 0);
+        heap_remove(&node->waits->deadlines, &wait->deadline);
+        heap_push(&node->waits->deadlines, &wait->deadline, 0);
         node->shared.more_work = true;
     }
 }
@@ -238,7 +240,7 @@ bool waits_unblock(const struct caller *caller, struct slice error)
 
 bool waits_is_blocked(const struct caller *caller)
 {
-    const struct waits *waits = &caller->node->waits;
+    const struct waits *waits = caller->node->waits;
     if (caller->wait == 0) {
         return false;
     }
@@ -250,13 +252,13 @@ bool waits_is_blocked(const struct caller *caller)
 
 uint64_t waits_applied(struct kvapp_node *node, uint64_t index, const struct reply *reply)
 {
-    const uint64_t cause = node->waits.queue.notes_written ? wait_queue_written(node, index) : 0;
+    const uint64_t cause = node->waits->queue.notes_written ? wait_queue_written(node, index) : 0;
     const uint64_t id = kv_served_wait(node_kv(node));
     if (id == 0) {
         return cause;
     }
     wait_queue_applied(node, id, reply);
-    struct own_wait *wait = own_wait_find(&node->waits, id);
+    struct own_wait *wait = own_wait_find(node->waits, id);
     if (wait != NULL && reply_is_error(reply)) {
         own_wait_refused(node, wait);
     }
@@ -267,8 +269,8 @@ uint64_t waits_applied(struct kvapp_node *node, uint64_t index, const struct rep
 
 static void end_ended(struct kvapp_node *node)
 {
-    while (!list_empty(&node->waits.ended)) {
-        struct own_wait *wait = CONTAINER_OF(node->waits.ended.next, struct own_wait, link);
+    while (!list_empty(&node->waits->ended)) {
+        struct own_wait *wait = CONTAINER_OF(node->waits->ended.next, struct own_wait, link);
         if (wait->error.size > 0) {
             struct buf error = wait->error;
             wait->error = (struct buf){0};
@@ -284,7 +286,7 @@ static void end_late(struct kvapp_node *node)
 {
     struct heap_node *first;
     size_t count = 0;
-    while ((first = heap_top(&node->waits.deadlines)) != NULL &&
+    while ((first = heap_top(&node->waits->deadlines)) != NULL &&
            first->key <= shared_now_ms(&node->shared)) {
         if (count++ == TURN_WAITS_MAX) {
             node->shared.more_work = true;
@@ -293,7 +295,7 @@ static void end_late(struct kvapp_node *node)
         struct own_wait *wait = CONTAINER_OF(first, struct own_wait, deadline);
         if (wait->state == WAIT_SENT) {
             wait->is_timed_out = true; /* The answer will come, as to any write. */
-            heap_remove(&node->waits.deadlines, &wait->deadline);
+            heap_remove(&node->waits->deadlines, &wait->deadline);
         } else if (wait->is_timed_out) {
             own_wait_fail(node, wait, KV_ERR_NO_LEADER);
         } else if (!wait->found_nothing && wait->state == WAIT_UNSENT) {
@@ -309,8 +311,8 @@ static void end_late(struct kvapp_node *node)
 static void end_idle(struct kvapp_node *node)
 {
     struct list *next;
-    stream_waits_stop(&node->waits.streams);
-    for (struct list *at = node->waits.all.next; at != &node->waits.all; at = next) {
+    stream_waits_stop(&node->waits->streams);
+    for (struct list *at = node->waits->all.next; at != &node->waits->all; at = next) {
         struct own_wait *wait = CONTAINER_OF(at, struct own_wait, all);
         next = at->next;
         if (wait->state != WAIT_SENT || MUTATION(stop_at_once)) {
@@ -326,7 +328,7 @@ void waits_step(struct kvapp_node *node)
     if (node->shared.state == NODE_DRAINING) {
         end_idle(node);
     }
-    if (node->waits.own.count > 0 || node->waits.forgotten.size > 0) {
+    if (node->waits->own.count > 0 || node->waits->forgotten.size > 0) {
         end_ended(node);
         waits_tell_untold(node);
         end_late(node);
@@ -336,7 +338,7 @@ void waits_step(struct kvapp_node *node)
         wait_queue_serve(node);
     }
     waits_send_unsent(node);
-    held_replies_step(&node->waits.queue);
+    held_replies_step(&node->waits->queue);
     if (!kv_is_suspended(node_kv(node))) {
         stream_waits_step(node);
     }
@@ -344,7 +346,7 @@ void waits_step(struct kvapp_node *node)
 
 void waits_offer_expected(struct kvapp_node *node)
 {
-    if (node->waits.queue.has_expected && !kv_is_suspended(node_kv(node))) {
+    if (node->waits->queue.has_expected && !kv_is_suspended(node_kv(node))) {
         wait_queue_serve(node);
         waits_send_unsent(node);
     }
@@ -352,7 +354,7 @@ void waits_offer_expected(struct kvapp_node *node)
 
 uint64_t waits_next_us(struct kvapp_node *node)
 {
-    const struct waits *waits = &node->waits;
+    const struct waits *waits = node->waits;
     const struct heap_node *first = heap_top(&waits->deadlines);
     const uint64_t times_ms[] = {
         first == NULL ? UINT64_MAX : first->key,
@@ -369,16 +371,16 @@ uint64_t waits_next_us(struct kvapp_node *node)
 
 bool waits_is_drained(const struct kvapp_node *node)
 {
-    const struct waits *waits = &node->waits;
+    const struct waits *waits = node->waits;
     return waits->own.count == 0;
 }
 
 void waits_stop(struct kvapp_node *node)
 {
-    wait_queue_stop(&node->waits.queue);
-    stream_waits_stop(&node->waits.streams);
-    while (!list_empty(&node->waits.all)) {
-        struct own_wait *wait = CONTAINER_OF(node->waits.all.next, struct own_wait, all);
+    wait_queue_stop(&node->waits->queue);
+    stream_waits_stop(&node->waits->streams);
+    while (!list_empty(&node->waits->all)) {
+        struct own_wait *wait = CONTAINER_OF(node->waits->all.next, struct own_wait, all);
         own_wait_fail(node, wait,
                       wait->state == WAIT_SENT ? KV_ERR_OUTCOME_UNKNOWN : KV_ERR_STOPPED);
     }

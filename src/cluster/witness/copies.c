@@ -14,7 +14,15 @@
  */
 #include "base/amounts.h"
 #include "base/mutation.h"
+#include "cluster/disk/disk_full.h"
+#include "cluster/disk/small_disk.h"
+#include "cluster/known_members.h"
 #include "cluster/node.h"
+#include "cluster/quarantine/quarantine.h"
+#include "cluster/snapshots/catch_up.h"
+#include "cluster/snapshots/compaction.h"
+#include "cluster/snapshots/snapshots.h"
+#include "cluster/witness/witness.h"
 
 /* The log after the newest snapshot stays below this size, since its index takes memory. */
 static const uint64_t LOG_SIZE_MAX = 48ULL * 1024 * 1024 * 1024;
@@ -27,14 +35,14 @@ static void ask_if_space_is_short(struct kvapp_node *node)
 {
     const uint64_t newest = storage_snapshot_newest(node->core.storage);
     const uint64_t stored = node_stored_index(node);
-    if ((disk_is_full(&node->disk_full) || small_disk_needs_snapshot(&node->small_disk)) &&
-        snapshot_wanted(&node->snapshot) <= newest && stored > newest &&
+    if ((disk_is_full(node->disk_full) || small_disk_needs_snapshot(node->small_disk)) &&
+        snapshot_wanted(node->snapshot) <= newest && stored > newest &&
         storage_compact_frees(node->core.storage, stored)) {
         /* The leader may already have a snapshot that frees half of the log, or be taking one. */
         const uint64_t middle = stored - (stored - newest) / 2;
-        snapshot_want(&node->snapshot,
+        snapshot_want(node->snapshot,
                       storage_compact_frees(node->core.storage, middle) ? middle : stored);
-        node->witness.copies.request_ms = 0;
+        node->witness->copies.request_ms = 0;
     }
 }
 
@@ -51,11 +59,11 @@ static struct copy_request next_request(const struct kvapp_node *node)
     const uint64_t newest = storage_snapshot_newest(storage);
     if (storage_snapshot_is_missing(storage)) {
         const uint64_t next = raft_last_index(node->core.raft) + 1;
-        return (struct copy_request){.index = larger(snapshot_wanted(&node->snapshot), next),
+        return (struct copy_request){.index = larger(snapshot_wanted(node->snapshot), next),
                                      .is_urgent = true};
     }
-    if (scrub_found_damage(node) || snapshot_wanted(&node->snapshot) > newest) {
-        return (struct copy_request){.index = larger(snapshot_wanted(&node->snapshot), newest + 1),
+    if (scrub_found_damage(node) || snapshot_wanted(node->snapshot) > newest) {
+        return (struct copy_request){.index = larger(snapshot_wanted(node->snapshot), newest + 1),
                                      .is_urgent = true};
     }
     const uint64_t due_size =
@@ -66,10 +74,10 @@ static struct copy_request next_request(const struct kvapp_node *node)
 static void compact_after_copy(struct kvapp_node *node)
 {
     const uint64_t newest = storage_snapshot_newest(node->core.storage);
-    const uint64_t unreadable = compaction_unreadable_index(&node->compaction);
-    if (newest != node->witness.copies.compacted_index ||
+    const uint64_t unreadable = compaction_unreadable_index(node->compaction);
+    if (newest != node->witness->copies.compacted_index ||
         (unreadable > 0 && unreadable <= newest)) {
-        node->witness.copies.compacted_index = newest;
+        node->witness->copies.compacted_index = newest;
         compaction_run(node);
     }
 }
@@ -77,13 +85,13 @@ static void compact_after_copy(struct kvapp_node *node)
 /* Any entry may unblock the copy, so the leader's reply is valid only until the log grows. */
 static bool is_blocked(const struct kvapp_node *node)
 {
-    const struct snapshot_copies *copies = &node->witness.copies;
+    const struct snapshot_copies *copies = &node->witness->copies;
     return copies->leader.is_blocked && copies->response_index == raft_last_index(node->core.raft);
 }
 
 void copies_step(struct kvapp_node *node)
 {
-    struct snapshot_copies *copies = &node->witness.copies;
+    struct snapshot_copies *copies = &node->witness->copies;
     const uint64_t now_ms = shared_now_ms(&node->shared);
     if (node->shared.callbacks->is_receiving_snapshot(node)) {
         return;
@@ -116,25 +124,25 @@ void copies_step(struct kvapp_node *node)
 /* The leader's newest snapshot has found no room here, but the data has shrunk since. */
 static void renew_if_smaller(struct kvapp_node *node)
 {
-    struct snapshot_copies *copies = &node->witness.copies;
-    const struct discard *discard = snapshot_discard_of(&node->snapshot);
+    struct snapshot_copies *copies = &node->witness->copies;
+    const struct discard *discard = snapshot_discard_of(node->snapshot);
     const uint64_t now_ms = shared_now_ms(&node->shared);
     if (discard->needed != 0 && copies->leader.has_limits &&
         copies->leader.snapshot_size <= discard->room && now_ms >= copies->renew_ms) {
         copies->renew_ms = now_ms + RENEW_MS;
-        snapshot_want(&node->snapshot, discard->committed);
+        snapshot_want(node->snapshot, discard->committed);
     }
 }
 
 int copies_take_response(struct kvapp_node *node, uint64_t from, struct slice payload)
 {
-    struct snapshot_copies *copies = &node->witness.copies;
+    struct snapshot_copies *copies = &node->witness->copies;
     struct copy_response response;
     const int err = copy_response_decode(payload, &response);
     if (err != 0) {
         return err;
     }
-    discard_note_stored(snapshot_discard(&node->snapshot), response.stored_index);
+    discard_note_stored(snapshot_discard(node->snapshot), response.stored_index);
     if (!node->config.is_witness) {
         catch_up_hear(node, &response);
         return 0;
@@ -149,15 +157,15 @@ int copies_take_response(struct kvapp_node *node, uint64_t from, struct slice pa
 
 bool copies_are_pending(const struct kvapp_node *node)
 {
-    const struct snapshot_copies *copies = &node->witness.copies;
+    const struct snapshot_copies *copies = &node->witness->copies;
     if (node->shared.callbacks->is_receiving_snapshot(node)) {
         return true;
     }
     const bool has_response = copies->responder != 0 && copies->responder == node->core.leader;
     /* A restarted witness cannot ask until it learns what is committed. */
-    return snapshot_wanted(&node->snapshot) > storage_snapshot_newest(node->core.storage)
+    return snapshot_wanted(node->snapshot) > storage_snapshot_newest(node->core.storage)
                ? !is_blocked(node)
-               : small_disk_needs_snapshot(&node->small_disk) && !has_response;
+               : small_disk_needs_snapshot(node->small_disk) && !has_response;
 }
 
 /* ---- the leader ---- */
@@ -170,10 +178,9 @@ static bool can_provide(const struct kvapp_node *node, uint64_t index)
         return true;
     }
     const uint64_t reachable =
-        quarantine_is_active(&node->quarantine) ? node_progress(node) : node->core.commit_index;
-    return !snapshot_has_failed(&node->snapshot) &&
-           (!snapshot_is_idle(&node->snapshot) ||
-            (index <= reachable && snapshot_is_allowed(node)));
+        quarantine_is_active(node->quarantine) ? node_progress(node) : node->core.commit_index;
+    return !snapshot_has_failed(node->snapshot) &&
+           (!snapshot_is_idle(node->snapshot) || (index <= reachable && snapshot_is_allowed(node)));
 }
 
 /* Returns the last entry that all voters except `id` have stored. */
@@ -216,7 +223,7 @@ int copies_take_request(struct kvapp_node *node, uint64_t from, struct slice pay
             .has_limits = true,
             .is_learner = !member->voter && !member->voter_old,
             .snapshot_size = small_disk_snapshot_size(node),
-            .peak_size = snapshot_state_peak(&node->snapshot),
+            .peak_size = snapshot_state_peak(node->snapshot),
             .state_max = memory_reports(&node->memory)->nearest.memory.state_max,
             .stored_index = stored_by_others(node, from),
         };

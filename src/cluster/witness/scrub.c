@@ -3,7 +3,12 @@
  * daily, and when a transfer suggests damage. Otherwise damage would only show when a data member
  * needs the file. copies.c replaces a damaged snapshot.
  */
+#include "cluster/cluster_clock.h"
+#include "cluster/known_members.h"
 #include "cluster/node.h"
+#include "cluster/snapshots/compaction.h"
+#include "cluster/snapshots/snapshots.h"
+#include "cluster/witness/witness.h"
 
 static const uint64_t PERIOD_US = 24ULL * 3600 * 1000 * 1000;
 
@@ -11,7 +16,7 @@ enum { PAUSE_US = 1000 }; /* between two chunks */
 
 static void note_damage(struct kvapp_node *node, int err, const char *sentence)
 {
-    node->witness.scrub.damaged_index = node->witness.scrub.index;
+    node->witness->scrub.damaged_index = node->witness->scrub.index;
     if (node->core.role != RAFT_LEADER) {
         TRACE(&node->trace, TRACE_WARN, "%s; requesting a new snapshot from the leader", sentence);
         return;
@@ -25,8 +30,8 @@ static void note_damage(struct kvapp_node *node, int err, const char *sentence)
 static void on_chunk(struct storage_snapshot_read *read, int err, struct slice raw,
                      const char *sentence)
 {
-    struct kvapp_node *node = CONTAINER_OF(read, struct kvapp_node, witness.scrub.read);
-    struct snapshot_scrub *scrub = &node->witness.scrub;
+    struct kvapp_node *node = CONTAINER_OF(read, struct witness, scrub.read)->node;
+    struct snapshot_scrub *scrub = &node->witness->scrub;
     if (node->shared.state >= NODE_CLOSING) {
         return;
     }
@@ -39,7 +44,7 @@ static void on_chunk(struct storage_snapshot_read *read, int err, struct slice r
         node_fail(node, err, sentence);
     } else if (on_started != NULL) {
         /* The log may be empty, and this server's next no-op must not predate the snapshot. */
-        cluster_clock_set(&node->clock, now_us, snapshot_time_ms(raw));
+        cluster_clock_set(node->clock, now_us, snapshot_time_ms(raw));
         on_started(node);
     } else if (err != 0 && is_newest) {
         note_damage(node, err, sentence);
@@ -48,11 +53,11 @@ static void on_chunk(struct storage_snapshot_read *read, int err, struct slice r
 
 static void read_next(struct kvapp_node *node)
 {
-    struct snapshot_scrub *scrub = &node->witness.scrub;
+    struct snapshot_scrub *scrub = &node->witness->scrub;
     if (scrub->read.backend == NULL) {
         scrub->read.on_done = on_chunk;
         scrub->index = storage_snapshot_newest(node->core.storage);
-        snapshot_end_doubt(&node->snapshot);
+        snapshot_end_doubt(node->snapshot);
     }
     scrub->due_us = UINT64_MAX;
     storage_snapshot_read_next(node->core.storage, &scrub->read);
@@ -60,16 +65,16 @@ static void read_next(struct kvapp_node *node)
 
 void scrub_start(struct kvapp_node *node, void (*on_started)(struct kvapp_node *node))
 {
-    node->witness.scrub.on_started = on_started;
+    node->witness->scrub.on_started = on_started;
     read_next(node);
 }
 
 void scrub_step(struct kvapp_node *node)
 {
-    const struct snapshot_scrub *scrub = &node->witness.scrub;
+    const struct snapshot_scrub *scrub = &node->witness->scrub;
     const uint64_t newest = storage_snapshot_newest(node->core.storage);
     /* A replaced file keeps its disk space until it has been read to the end. */
-    const bool is_urgent = snapshot_is_in_doubt(&node->snapshot) ||
+    const bool is_urgent = snapshot_is_in_doubt(node->snapshot) ||
                            (scrub->read.backend != NULL && scrub->index != newest);
     if (newest > 0 && scrub->due_us != UINT64_MAX &&
         (is_urgent || io_now_us(node->io) >= scrub->due_us)) {
@@ -79,12 +84,12 @@ void scrub_step(struct kvapp_node *node)
 
 uint64_t scrub_next_us(struct kvapp_node *node)
 {
-    return node->witness.scrub.read.backend == NULL ? UINT64_MAX : node->witness.scrub.due_us;
+    return node->witness->scrub.read.backend == NULL ? UINT64_MAX : node->witness->scrub.due_us;
 }
 
 bool scrub_found_damage(const struct kvapp_node *node)
 {
-    const uint64_t damaged = node->witness.scrub.damaged_index;
+    const uint64_t damaged = node->witness->scrub.damaged_index;
     return damaged != 0 && damaged == storage_snapshot_newest(node->core.storage);
 }
 
@@ -121,8 +126,8 @@ static bool lacks_data_voter(const struct kvapp_node *node)
 static void on_read(struct storage_read *read, int err, struct slice entries, uint64_t count,
                     const char *sentence)
 {
-    struct kvapp_node *node = CONTAINER_OF(read, struct kvapp_node, witness.log_scrub.read);
-    struct log_scrub *scrub = &node->witness.log_scrub;
+    struct kvapp_node *node = CONTAINER_OF(read, struct witness, log_scrub.read)->node;
+    struct log_scrub *scrub = &node->witness->log_scrub;
     (void)entries;
     scrub->is_reading = false;
     if (node->shared.state >= NODE_CLOSING) {
@@ -139,7 +144,7 @@ static void on_read(struct storage_read *read, int err, struct slice entries, ui
 
 void log_scrub_step(struct kvapp_node *node)
 {
-    struct log_scrub *scrub = &node->witness.log_scrub;
+    struct log_scrub *scrub = &node->witness->log_scrub;
     const uint64_t now_us = io_now_us(node->io);
     if (now_us < scrub->due_us || scrub->is_reading) {
         return;
@@ -172,6 +177,6 @@ void log_scrub_step(struct kvapp_node *node)
 
 uint64_t log_scrub_next_us(struct kvapp_node *node)
 {
-    const struct log_scrub *scrub = &node->witness.log_scrub;
+    const struct log_scrub *scrub = &node->witness->log_scrub;
     return scrub->next == 0 || scrub->is_reading ? UINT64_MAX : scrub->due_us;
 }

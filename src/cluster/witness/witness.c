@@ -2,7 +2,10 @@
 
 #include "base/mutation.h"
 #include "base/number.h"
+#include "cluster/members/leadership_transfer.h"
 #include "cluster/node.h"
+#include "cluster/own_facts.h"
+#include "cluster/quarantine/quarantine.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -24,16 +27,22 @@ void witness_hand_over_step(struct kvapp_node *node)
     const struct raft *raft = node->core.raft;
     const struct raft_membership *membership = newest_members(node);
     for (size_t i = 0; i < membership->count && !MUTATION(witness_keeps_leading); i++) {
-        const size_t at = (node->witness.next_position + i) % membership->count;
+        const size_t at = (node->witness->next_position + i) % membership->count;
         const struct raft_member *member = &membership->members[at];
         if (leadership_could_pass_to(node, member) &&
             !quarantine_has_snapshot_for(node, member->id) &&
             raft_match_index(raft, member->id) == raft_last_index(raft)) {
-            node->witness.next_position = at + 1;
+            node->witness->next_position = at + 1;
             (void)leadership_pass_to(node, member->id);
             return;
         }
     }
+}
+
+uint64_t node_state_size(const struct kvapp_node *node)
+{
+    return node->config.is_witness ? node->witness->copies.leader.state_size
+                                   : kv_memory(node_kv(node));
 }
 
 /* ---- the role ---- */
@@ -66,13 +75,13 @@ static bool has_changed(uint64_t saved, uint64_t size)
 
 void role_note_sizes(struct kvapp_node *node, const struct copy_response *response)
 {
-    const struct own_facts *facts = &node->facts;
+    const struct own_facts *facts = node->facts;
     const uint64_t now_ms = shared_now_ms(&node->shared);
-    if (now_ms >= node->witness.role.save_ms &&
+    if (now_ms >= node->witness->role.save_ms &&
         (facts->state_max == 0 || has_changed(facts->state_size, response->state_size) ||
          has_changed(facts->state_max, response->state_max))) {
-        node->witness.role.save_ms = now_ms + SAVE_MS;
-        own_facts_set_sizes(&node->facts, response->state_size, larger(response->state_max, 1));
+        node->witness->role.save_ms = now_ms + SAVE_MS;
+        own_facts_set_sizes(node->facts, response->state_size, larger(response->state_max, 1));
     }
 }
 
@@ -84,22 +93,22 @@ static bool is_too_small(const struct own_facts *facts, uint64_t capacity)
 
 void role_choose(struct kvapp_node *node, bool is_alone)
 {
-    struct witness_role *role = &node->witness.role;
+    struct witness_role *role = &node->witness->role;
     char sentence[SENTENCE_SIZE];
     if (is_alone && node->config.is_witness) {
         node->config.is_witness = false;
         TRACE(&node->trace, TRACE_WARN,
               "this server is the only member, so it ignores --witness and loads the data; once "
               "the cluster has other members, a restart makes it a witness again");
-    } else if (!is_alone && !node->config.is_witness && node->facts.state_max != 0) {
+    } else if (!is_alone && !node->config.is_witness && node->facts->state_max != 0) {
         role->capacity = memory_capacity_at_start(node);
-        role->lacks_memory = node->config.is_witness = is_too_small(&node->facts, role->capacity);
+        role->lacks_memory = node->config.is_witness = is_too_small(node->facts, role->capacity);
     }
     if (role_explain(node, sentence, sizeof sentence)) {
         TRACE(&node->trace, TRACE_WARN, "%s", sentence);
     }
     if (!node->config.is_witness) {
-        own_facts_set_sizes(&node->facts, 0, 0);
+        own_facts_set_sizes(node->facts, 0, 0);
     }
 }
 
@@ -107,7 +116,7 @@ bool role_explain(const struct kvapp_node *node, char *text, size_t size)
 {
     char capacity[SIZE_TEXT];
     char needed[SIZE_TEXT];
-    if (!node->witness.role.lacks_memory) {
+    if (!node->witness->role.lacks_memory) {
         return false;
     }
     (void)snprintf(text, size,
@@ -115,7 +124,7 @@ bool role_explain(const struct kvapp_node *node, char *text, size_t size)
                    " was started without --witness, but stays a witness: it has memory for only %s "
                    "of data, far less than the data members, and the cluster holds %s. Set the "
                    "option again, or restart it with more memory to convert it",
-                   node->config.id, number_describe_size(node->witness.role.capacity, capacity),
-                   number_describe_size(node->facts.state_size, needed));
+                   node->config.id, number_describe_size(node->witness->role.capacity, capacity),
+                   number_describe_size(node->facts->state_size, needed));
     return true;
 }

@@ -62,6 +62,7 @@ struct witness_role {
 };
 
 struct witness {
+    struct kvapp_node *node;
     struct witness_role role;
     struct log_scrub log_scrub;
     struct snapshot_copies copies;
@@ -73,6 +74,8 @@ struct witness {
 
 /* Witness: transfers leadership as soon as a data member has its whole log. */
 void witness_hand_over_step(struct kvapp_node *node);
+/* Returns the bytes that the state takes in memory. A witness learns that from the leader. */
+uint64_t node_state_size(const struct kvapp_node *node);
 /* Logs that the witness has started. */
 void witness_log_start(struct kvapp_node *node);
 

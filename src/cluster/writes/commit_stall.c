@@ -9,7 +9,10 @@
 
 #include "base/fixed_text.h"
 #include "base/mutation.h"
+#include "cluster/disk/disk_full.h"
+#include "cluster/known_members.h"
 #include "cluster/node.h"
+#include "cluster/writes/write_queue.h"
 
 #include <inttypes.h>
 
@@ -23,12 +26,12 @@ static bool has_uncommitted(const struct kvapp_node *node)
 static bool writes_wait(const struct kvapp_node *node)
 {
     return has_uncommitted(node) ||
-           (disk_full_pauses_log(&node->disk_full) && write_queue_size(&node->queue) > 0);
+           (disk_full_pauses_log(node->disk_full) && write_queue_size(node->queue) > 0);
 }
 
 void commit_stall_step(struct kvapp_node *node)
 {
-    struct commit_stall *stall = &node->commit_stall;
+    struct commit_stall *stall = node->commit_stall;
     const uint64_t now_ms = state_machine_request_ms(&node->machine);
     if (stall->commit_index != node->core.commit_index || !writes_wait(node) ||
         MUTATION(overlook_stall)) {
@@ -57,7 +60,7 @@ void commit_stall_step(struct kvapp_node *node)
 
 bool commit_stall_refuses(const struct kvapp_node *node)
 {
-    const struct commit_stall *stall = &node->commit_stall;
+    const struct commit_stall *stall = node->commit_stall;
     return node->core.role == RAFT_LEADER
                ? stall->has_begun && has_uncommitted(node)
                : stall->reporter == node->core.leader &&
@@ -84,7 +87,7 @@ static const char *cause_of(const struct kvapp_node *node, uint64_t id)
 
 bool commit_stall_explain(const struct kvapp_node *node, char *text, size_t size)
 {
-    if (!node->commit_stall.has_begun) {
+    if (!node->commit_stall->has_begun) {
         return false;
     }
     const struct raft_membership *membership = newest_members(node);

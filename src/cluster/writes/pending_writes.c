@@ -138,7 +138,7 @@ const char leadership_lost_sentence[] =
 
 void pending_writes_lose_leadership(struct kvapp_node *node, uint64_t first)
 {
-    struct pending_writes *writes = &node->pending_writes;
+    struct pending_writes *writes = node->pending_writes;
     const uint64_t end = writes->end;
     for (uint64_t i = writes->oldest; i < end; i++) {
         struct request request = *slot_of(writes, i);
@@ -166,8 +166,8 @@ void pending_writes_lose_leadership(struct kvapp_node *node, uint64_t first)
 void pending_writes_expire(struct kvapp_node *node)
 {
     struct request request;
-    orphaned_writes_expire(&node->orphaned_writes, state_machine_request_ms(&node->machine));
-    while (pending_writes_take_overdue(&node->pending_writes,
+    orphaned_writes_expire(node->orphaned_writes, state_machine_request_ms(&node->machine));
+    while (pending_writes_take_overdue(node->pending_writes,
                                        state_machine_request_ms(&node->machine), &request)) {
         request_fail(&request, KV_ERR_OUTCOME_UNKNOWN,
                      node->core.role != RAFT_LEADER
@@ -189,10 +189,10 @@ void orphaned_writes_add(struct kvapp_node *node, uint64_t index, const struct r
     struct orphaned_write write = {.index = index, .request = *request};
     write.request.deadline_ms = leader_deadline_ms(node, shared_now_ms(&node->shared)) -
                                 state_machine_busy_ms(&node->machine);
-    if (orphaned_writes_none(&node->orphaned_writes)) {
-        node->orphaned_writes.skips = node->core.skip_count;
+    if (orphaned_writes_none(node->orphaned_writes)) {
+        node->orphaned_writes->skips = node->core.skip_count;
     }
-    buf_append(&node->orphaned_writes.writes, &write, sizeof write);
+    buf_append(&node->orphaned_writes->writes, &write, sizeof write);
 }
 
 static struct orphaned_write first_of(const struct orphaned_writes *orphans)
@@ -221,7 +221,7 @@ static void end_unknown(struct orphaned_writes *orphans)
 void orphaned_writes_applied(struct kvapp_node *node, const struct entry *entry,
                              const struct reply *reply)
 {
-    struct orphaned_writes *orphans = &node->orphaned_writes;
+    struct orphaned_writes *orphans = node->orphaned_writes;
     while (!orphaned_writes_none(orphans)) {
         const struct orphaned_write first = first_of(orphans);
         if (orphans->skips != node->core.skip_count) {

@@ -1,7 +1,13 @@
 #include "cluster/interface/submit.h"
 
+#include "cluster/disk/disk_full.h"
 #include "cluster/feature.h"
+#include "cluster/known_members.h"
 #include "cluster/node.h"
+#include "cluster/reads/reads.h"
+#include "cluster/requests/user_names.h"
+#include "cluster/snapshots/snapshots.h"
+#include "cluster/writes/commit_stall.h"
 #include "cluster/writes/write_queue.h"
 #include "store/encoding/command_row.h"
 #include "wire/peer_frames/script_request.h"
@@ -53,7 +59,7 @@ static bool must_forward(const struct request *request)
 
 uint64_t submit_user(struct kvapp_node *node, struct slice name)
 {
-    return user_names_add(&node->user_names, name);
+    return user_names_add(node->user_names, name);
 }
 
 bool submit_has_route(const struct request *request)
@@ -142,7 +148,7 @@ enum retry_verdict retry_after(struct retry *retry, const struct request *reques
     /* A follower that is behind may catch up soon, unless its disk is full. */
     const bool is_behind = status == KV_ERR_NOT_LEADER && request->fails_if_behind &&
                            request->read_place == READ_HERE && reads_need_leader(node);
-    if (is_behind && disk_full_drops_entries(&node->disk_full)) {
+    if (is_behind && disk_full_drops_entries(node->disk_full)) {
         return RETRY_BEHIND;
     }
     const bool moves = moves_read(retry, request, status);
@@ -180,7 +186,7 @@ void submit_here(const struct request *request, struct slice command)
 {
     struct caller *caller = request->caller;
     struct kvapp_node *node = caller->node;
-    struct write_queue *queue = &node->queue;
+    struct write_queue *queue = node->queue;
     if (request->is_read &&
         (request->reads == KVAPP_READS_STALE || caller->write_queued <= queue->writes_taken)) {
         reads_queue(caller->node, request, command);

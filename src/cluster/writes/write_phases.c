@@ -1,6 +1,7 @@
 #include "cluster/writes/write_phases.h"
 
 #include "cluster/node.h"
+#include "cluster/reads/reads.h"
 
 #include <stdlib.h>
 
@@ -42,7 +43,7 @@ static void forget_batches(struct write_phases *phases)
 
 void write_phases_proposed(struct kvapp_node *node, uint64_t submitted_us, uint64_t entry_count)
 {
-    struct write_phases *phases = &node->write_phases;
+    struct write_phases *phases = node->write_phases;
     if (phases->term != raft_term(node->core.raft)) {
         phases->term = raft_term(node->core.raft);
         forget_batches(phases);
@@ -97,7 +98,7 @@ static void remove_finished(struct write_phases *phases)
 
 void write_phases_step(struct kvapp_node *node)
 {
-    struct write_phases *phases = &node->write_phases;
+    struct write_phases *phases = node->write_phases;
     if (phases->batches.size == 0) {
         return;
     }
@@ -170,7 +171,7 @@ static void insert_acknowledgements(const struct write_phases *phases, uint64_t 
 static bool write_phases_look_up(const struct kvapp_node *node, uint64_t index,
                                  struct timeline *timeline)
 {
-    const struct write_batch *batch = find_batch(&node->write_phases, index);
+    const struct write_batch *batch = find_batch(node->write_phases, index);
     if (batch == NULL) {
         return false;
     }
@@ -179,7 +180,7 @@ static bool write_phases_look_up(const struct kvapp_node *node, uint64_t index,
     const uint64_t id = node->config.id;
     const uint64_t *ended_us = batch->ended_us;
     struct sorted_steps steps = {0};
-    insert_acknowledgements(&node->write_phases, index, ended_us[WRITE_PHASE_QUEUE], &steps);
+    insert_acknowledgements(node->write_phases, index, ended_us[WRITE_PHASE_QUEUE], &steps);
     if (raft_durable_index(node->core.raft) >= index) {
         insert(&steps, STEP_STORED, id,
                ended_us[WRITE_PHASE_DISK] != 0 ? ended_us[WRITE_PHASE_DISK] : now_us);

@@ -12,6 +12,7 @@
 #include "scripts/runner/runner.h"
 
 #include "cluster/node.h"
+#include "cluster/writes/write_queue.h"
 #include "search/state/index/engine.h"
 
 enum {
@@ -58,14 +59,14 @@ static void retry_unindexed(struct script_runner *runner)
     for (struct slice script; request_queue_peek(&runner->unindexed, &request, &script);) {
         if (io_now_us(node->io) - request.started_us < (uint64_t)INDEX_WAIT_MS * 1000 &&
             node->shared.state == NODE_SERVING) {
-            CHECK(move_first(&runner->unindexed, write_queue_scripts(&node->queue)));
+            CHECK(move_first(&runner->unindexed, write_queue_scripts(node->queue)));
         } else {
             request_queue_take(&runner->unindexed);
             request_fail(&request, KV_ERR_BUSY,
                          "the index is still being built, so the request was not executed");
         }
     }
-    move_all(&runner->unindexed, write_queue_scripts(&node->queue));
+    move_all(&runner->unindexed, write_queue_scripts(node->queue));
     runner->unindexed_retry_ms = shared_now_ms(&node->shared) + INDEX_RETRY_MS;
     node->shared.more_work = true;
 }
@@ -75,15 +76,15 @@ void deferred_scripts_add(struct script_runner *runner)
     runner->has_reservations |= runner->task.has_given_way;
     if (runner->awaits_index) {
         runner->awaits_index = false;
-        CHECK(move_first(write_queue_scripts(&runner->node->queue), &runner->unindexed));
+        CHECK(move_first(write_queue_scripts(runner->node->queue), &runner->unindexed));
     } else if (runner->task.has_given_way || (runner->task.is_running && runner->borrows_script)) {
-        CHECK(move_first(write_queue_scripts(&runner->node->queue), &runner->deferred));
+        CHECK(move_first(write_queue_scripts(runner->node->queue), &runner->deferred));
     }
 }
 
 void deferred_scripts_return(struct script_runner *runner)
 {
-    struct request_queue *queue = write_queue_scripts(&runner->node->queue);
+    struct request_queue *queue = write_queue_scripts(runner->node->queue);
     if (runner->deferred.size == 0) {
         return;
     }
@@ -112,7 +113,7 @@ void deferred_scripts_step(struct script_runner *runner)
             deferred_scripts_return(runner);
         }
     } else if (runner->has_reservations &&
-               (!runner->awaits_retry || write_queue_scripts_size(&node->queue) == 0)) {
+               (!runner->awaits_retry || write_queue_scripts_size(node->queue) == 0)) {
         runner->has_reservations = false;
         engine_end_reservations(node_search(node));
     }

@@ -15,7 +15,9 @@
 #include "base/amounts.h"
 #include "base/memory.h"
 #include "base/mutation.h"
+#include "cluster/disk/disk_full.h"
 #include "cluster/node.h"
+#include "cluster/staging/stage.h"
 #include "redis/pubsub/script_messages.h"
 #include "wire/peer_frames/forward.h"
 
@@ -117,7 +119,7 @@ bool script_log_upload(struct script_runner *runner)
     for (size_t count = 1; goes_on && bytes.left > 0; count++) {
         const size_t offset = runner->state.upload.size - bytes.left;
         const size_t size = bytes.left < VALUE_SIZE_MAX ? bytes.left : VALUE_SIZE_MAX;
-        const bool has_room = disk_full_has_room(&node->disk_full, size + JOIN_ROOM);
+        const bool has_room = disk_full_has_room(node->disk_full, size + JOIN_ROOM);
         if (has_room) {
             const struct command part =
                 upload_part(&runner->state.upload, offset, reader_bytes(&bytes, size));
@@ -127,7 +129,7 @@ bool script_log_upload(struct script_runner *runner)
                           slice_of(NULL, 0), NULL);
         }
         if (!has_room || count % PARTS_PER_BATCH == 0 || bytes.left == 0) {
-            goes_on = task_wait(&runner->task) && !disk_full_is_short(&node->disk_full);
+            goes_on = task_wait(&runner->task) && !disk_full_is_short(node->disk_full);
         }
     }
     buf_done(&encoded);
@@ -161,7 +163,7 @@ struct reply_writer {
 
 static void await_next_batch(struct reply_writer *writer)
 {
-    if (!task_wait(&writer->runner->task) || disk_full_is_short(&writer->runner->node->disk_full)) {
+    if (!task_wait(&writer->runner->task) || disk_full_is_short(writer->runner->node->disk_full)) {
         writer->status = KV_ERR_BUSY;
     }
     writer->batch_size = 0;
@@ -178,7 +180,7 @@ static void stage_chunk(struct script_runner *runner, struct slice chunk)
                                 .time_ms = runner->state.now_ms,
                                 .kind = ENTRY_FORWARDED};
     storage_append_parts(node->core.storage, entry, parts, sizeof parts / sizeof parts[0]);
-    disk_full_staged(&node->disk_full, sizeof head + chunk.size + parts[2].size);
+    disk_full_staged(node->disk_full, sizeof head + chunk.size + parts[2].size);
     runner->state.is_spent = true; /* The store will be entries ahead of the fork. */
 }
 
@@ -189,7 +191,7 @@ static void log_chunks(struct reply_writer *writer, const uint8_t *reply, size_t
     struct script_runner *runner = writer->runner;
     for (size_t offset = 0; writer->status == 0 && offset < total;) {
         const size_t size = least(total - offset, VALUE_SIZE_MAX);
-        if (!disk_full_has_room(&runner->node->disk_full, size + JOIN_ROOM)) {
+        if (!disk_full_has_room(runner->node->disk_full, size + JOIN_ROOM)) {
             await_next_batch(writer);
             continue;
         }
@@ -206,7 +208,7 @@ static void log_chunks(struct reply_writer *writer, const uint8_t *reply, size_t
         writer->batch_size += size;
         if (writer->batch_size >= CHUNKS_SIZE_PER_BATCH ||
             runner->end_index - runner->next_index < SERIES_COUNT_MAX ||
-            !disk_full_has_room(&runner->node->disk_full, JOIN_ROOM)) {
+            !disk_full_has_room(runner->node->disk_full, JOIN_ROOM)) {
             await_next_batch(writer);
         }
     }
@@ -230,7 +232,7 @@ int script_log_reply(struct script_runner *runner, const struct request *request
     struct reply_writer writer = {
         .runner = runner,
         .chunk = {.tag = request->tag, .size = size},
-        .status = disk_full_is_short(&node->disk_full) ? KV_ERR_BUSY : 0,
+        .status = disk_full_is_short(node->disk_full) ? KV_ERR_BUSY : 0,
     };
     log_chunks(&writer, reply->data, reply_size);
     for (struct loan loan = {0}; loans_next(&runner->loans, &loan);) {

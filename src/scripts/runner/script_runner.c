@@ -23,8 +23,14 @@
 
 #include "base/amounts.h"
 #include "base/memory.h"
+#include "cluster/apply/script_results.h"
+#include "cluster/cluster_clock.h"
+#include "cluster/founding.h"
 #include "cluster/memory/entry_budget.h"
+#include "cluster/memory/refusal.h"
 #include "cluster/node.h"
+#include "cluster/waits/waits.h"
+#include "cluster/writes/write_queue.h"
 #include "redis/client_state/monitor.h"
 #include "redis/connection.h"
 #include "scripts/runner/runner.h"
@@ -73,7 +79,7 @@ static bool read_script(struct script_runner *runner, const struct request *requ
         return true;
     }
     if (!task_is_cancelled(&runner->task)) {
-        request_queue_take(write_queue_scripts(&runner->node->queue));
+        request_queue_take(write_queue_scripts(runner->node->queue));
         request_fail(request, KV_ERR_UPLOAD_GONE, NULL);
     }
     return false;
@@ -187,7 +193,7 @@ static bool run(struct script_runner *runner, struct request request)
     const bool has_parts = !must_wait && delivery >= 0 && script_log_upload(runner);
     cursors_end_script(node_search(node)->cursors, must_wait || task_is_cancelled(&runner->task));
     if (delivery < 0 || (delivery == 0 && task_is_cancelled(&runner->task))) {
-        request_queue_take(write_queue_scripts(&node->queue));
+        request_queue_take(write_queue_scripts(node->queue));
         script_report_end(runner, false);
         script_fail_undelivered(&request, delivery == KV_ERR_FULL);
         return false;
@@ -199,7 +205,7 @@ static bool run(struct script_runner *runner, struct request request)
         free(request.prepared);
         return false;
     }
-    request_queue_take(write_queue_scripts(&node->queue));
+    request_queue_take(write_queue_scripts(node->queue));
     state_machine_count_reads(&node->machine, &runner->state.reads);
     script_report_end(runner, true);
     if (rejects_for_memory(runner, &request, refusal)) {
@@ -224,8 +230,8 @@ static void keep_result(struct script_runner *runner)
     const uint64_t last = runner->next_index - 1;
     struct fork_result *result = fork_result_take(runner->state.kv);
     if (result != NULL) {
-        script_results_add(&runner->node->script_results, result,
-                           raft_term(runner->node->core.raft), runner->result_index, last);
+        script_results_add(runner->node->script_results, result, raft_term(runner->node->core.raft),
+                           runner->result_index, last);
         runner->result_index = last + 1;
     }
 }
@@ -242,7 +248,7 @@ static void run_all(struct task *task)
     while (is_usable && runner->answers_size < memory_reply_room(&runner->node->memory) / 4 &&
            runner->end_index - runner->next_index >= SERIES_COUNT_MAX &&
            runner->state.steps < BATCH_STEPS_MAX &&
-           request_queue_peek(write_queue_scripts(&runner->node->queue), &request, &script)) {
+           request_queue_peek(write_queue_scripts(runner->node->queue), &request, &script)) {
         if (state->pause != NULL && state->steps - proposed_steps >= RESULT_STEPS) {
             keep_result(runner);
             runner->is_between = true;
@@ -368,8 +374,8 @@ static void begin(struct script_runner *runner, uint64_t time_ms)
     runner->loans.server = node->config.id;
     runner->loans.next_number = LOAN_OF_SCRIPT | state->upload.id >> 2;
     kv_store(state->kv)->loans = &runner->loans;
-    state->is_waited = waits_await_elements(&node->waits) ? is_waited : NULL;
-    kv_journal_switch(state->kv, JOURNAL_ELEMENTS, waits_await_elements(&node->waits));
+    state->is_waited = waits_await_elements(node->waits) ? is_waited : NULL;
+    kv_journal_switch(state->kv, JOURNAL_ELEMENTS, waits_await_elements(node->waits));
     engine_serve_fork(node_search(node), kv_store(state->kv), &kv_store(node_kv(node))->map);
     fork_result_prepare(state->kv, node_kv(node));
     runner->first_index = kv_applied_index(state->kv) + 1;
@@ -414,7 +420,7 @@ uint64_t script_runner_batch(struct kvapp_node *node, uint64_t first, uint64_t t
     const uint64_t count = runner->next_index - first;
     /* No entry will wake the node for a script that goes on, or for those after a rejected one. */
     node->shared.more_work |= runner->task.is_running || count == 0;
-    request_queue_tidy(write_queue_scripts(&node->queue));
+    request_queue_tidy(write_queue_scripts(node->queue));
     return count;
 }
 
@@ -434,7 +440,7 @@ void script_runner_cancel(struct kvapp_node *node)
     if (!runner->task.is_running) {
         deferred_scripts_return_all(runner);
     }
-    script_results_clear(&node->script_results);
+    script_results_clear(node->script_results);
 }
 
 void script_runner_step(struct kvapp_node *node)
@@ -471,7 +477,7 @@ void script_runner_stop(struct kvapp_node *node)
 
 bool script_runner_shares_state(const struct kvapp_node *node)
 {
-    return node->scripts->task.is_running || node->script_results.queue.size > 0;
+    return node->scripts->task.is_running || node->script_results->queue.size > 0;
 }
 
 bool script_runner_may_continue(const struct kvapp_node *node)

@@ -9,7 +9,11 @@
 #include "search/indexer/cache_files.h"
 
 #include "base/memory.h"
+#include "cluster/disk/disk_full.h"
+#include "cluster/disk/small_disk.h"
 #include "cluster/node.h"
+#include "cluster/snapshots/snapshots.h"
+#include "cluster/state_machine/replay.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -137,10 +141,10 @@ static void add_known(struct cache_files *files, uint64_t identity)
 /* Returns the free space beyond what log and snapshots may need (disk/small_disk.h). */
 static uint64_t spare_space(const struct kvapp_node *node)
 {
-    if (small_disk_lacks_space(node) || disk_is_full(&node->disk_full)) {
+    if (small_disk_lacks_space(node) || disk_is_full(node->disk_full)) {
         return 0;
     }
-    const uint64_t free = small_disk_free(&node->small_disk);
+    const uint64_t free = small_disk_free(node->small_disk);
     if (free == UINT64_MAX) {
         return UINT64_MAX;
     }
@@ -252,9 +256,8 @@ static bool remove_one(struct cache_files *files, bool lacks_space)
 {
     const struct kvapp_node *node = files->node;
     const uint64_t now_us = io_now_us(node->io);
-    const bool may_open_indexes = !replay_is_done(&node->replay) ||
-                                  snapshot_is_loading(&node->load) ||
-                                  node->shared.has_dropped_state;
+    const bool may_open_indexes = !replay_is_done(node->replay) ||
+                                  snapshot_is_loading(node->load) || node->shared.has_dropped_state;
     for (size_t i = 0; i < files->count; i++) {
         struct cache_file *file = &files->known[i];
         if (may_open_indexes || files->kind->is_needed(files->engine, file->identity)) {

@@ -8,6 +8,8 @@
 #include "base/mutation.h"
 #include "base/number.h"
 #include "cluster/node.h"
+#include "cluster/own_facts.h"
+#include "cluster/quarantine/quarantine.h"
 #include "search/indexer/cache_files.h"
 #include "search/state/aggregate/cursors.h"
 #include "search/state/index/engine.h"
@@ -28,7 +30,7 @@ enum {
 
 static bool is_suspect(void *context, const struct raw_request *update)
 {
-    const struct quarantine *quarantine = &((const struct kvapp_node *)context)->quarantine;
+    const struct quarantine *quarantine = ((const struct kvapp_node *)context)->quarantine;
     return quarantine_has_suspects(quarantine) &&
            suspects_have(quarantine_suspects(quarantine), fingerprint_words(update));
 }
@@ -101,17 +103,17 @@ bool indexer_is_rebuilding(const struct kvapp_node *node, uint64_t id)
     }
     return !node->config.is_witness && node_search(node) != NULL &&
            node_search(node)->is_rebuilding &&
-           (node->facts.index_memory > 0 || !list_empty(&node_search(node)->indexes));
+           (node->facts->index_memory > 0 || !list_empty(&node_search(node)->indexes));
 }
 
 static void remember_size(struct kvapp_node *node)
 {
     const struct engine_memory used = engine_memory(node_search(node));
     const uint64_t size = used.total - used.provisional;
-    const uint64_t saved = node->facts.index_memory;
+    const uint64_t saved = node->facts->index_memory;
     if (larger(size, saved) - least(size, saved) > larger(saved / SIZE_PARTS, SIZE_CHANGE_MIN) ||
         size == 0) {
-        own_facts_set_index_memory(&node->facts, size);
+        own_facts_set_index_memory(node->facts, size);
     }
 }
 
@@ -123,7 +125,7 @@ static void set_limits(struct kvapp_node *node)
     const uint64_t now_ms = shared_now_ms(&node->shared);
     const struct engine_memory used = engine_memory(engine);
     memory_count_indexes(memory, used.total, used.provisional,
-                         engine->is_rebuilding ? node->facts.index_memory : 0);
+                         engine->is_rebuilding ? node->facts->index_memory : 0);
     const struct index_room room = memory_index_room(memory);
     engine->room = room.update;
     engine->scan_room = room.scan;
@@ -235,7 +237,7 @@ static void use_free_engine(struct kvapp_node *node, const struct map *map)
     report_all(node);
     /* Indexing the final state is faster than following the replay of the log. */
     if (!journal_notes(&map->journal, JOURNAL_INDEXES) &&
-        (!replay_is_done(&node->replay) || !cache_files_are_listed(node->indexer->files) ||
+        (!replay_is_done(node->replay) || !cache_files_are_listed(node->indexer->files) ||
          MUTATION(skip_index_rebuild))) {
         return;
     }

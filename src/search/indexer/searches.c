@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "cluster/node.h"
+#include "cluster/reads/reads.h"
 #include "io/task.h"
 #include "search/indexer/indexer.h"
 #include "search/state/index/hold.h"
@@ -244,7 +245,7 @@ static void resume_large(struct kvapp_node *node)
     struct slice command;
     if (request_queue_peek(&searches->large, &request, &command) &&
         searches->tasks[0]->fork == NULL) {
-        request_append(&node->reads.resumed, &request, command);
+        request_append(&node->reads->resumed, &request, command);
         request_queue_take(&searches->large);
         request_queue_tidy(&searches->large);
         node->shared.more_work = true;
@@ -264,7 +265,7 @@ void searches_step(struct kvapp_node *node)
         engine->has_news = false;
         searches->await_backlog = false;
         searches->retry_ms = now_ms + RETRY_MS;
-        buf_append_slice(&node->reads.resumed, buf_slice(&searches->queued));
+        buf_append_slice(&node->reads->resumed, buf_slice(&searches->queued));
         buf_done(&searches->queued);
     }
 }

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "cluster/node.h"
+#include "cluster/tls.h"
 #include "config/program/config_save.h"
 #include "server/option_checks/server_check.h"
 #include "server/option_checks/server_options.h"
@@ -538,7 +539,7 @@ static void reload_settings(void *context)
     read_again(settings);
     if (settings->mistake[0] == '\0') { /* The node has just read its certificate again. */
         (void)snprintf(settings->mistake, sizeof settings->mistake, "%s",
-                       settings->node->tls.refused);
+                       settings->node->tls->refused);
     }
     service_reloaded(settings->manager, settings->node, settings->mistake);
     config_reload_answer(settings->mistake[0] == '\0');

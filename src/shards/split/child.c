@@ -2,8 +2,13 @@
 #include "shards/split/driver.h"
 
 #include "base/amounts.h"
+#include "cluster/disk/small_disk.h"
 #include "cluster/feature.h"
+#include "cluster/inputs/inputs.h"
+#include "cluster/members/membership.h"
 #include "cluster/node.h"
+#include "cluster/snapshots/catch_up.h"
+#include "cluster/snapshots/snapshots.h"
 
 #include <inttypes.h>
 
@@ -15,7 +20,7 @@ static uint64_t progress(struct kvapp_node *node)
         return 0;
     }
     if (!node->config.is_witness &&
-        (node->shared.has_dropped_state || snapshot_is_loading(&node->load) ||
+        (node->shared.has_dropped_state || snapshot_is_loading(node->load) ||
          features_are_rebuilding(node, node->config.id))) {
         return 0;
     }

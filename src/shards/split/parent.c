@@ -9,8 +9,14 @@
 
 #include "base/amounts.h"
 #include "base/mutation.h"
+#include "cluster/disk/disk_full.h"
+#include "cluster/disk/small_disk.h"
+#include "cluster/known_members.h"
+#include "cluster/members/membership.h"
 #include "cluster/members/membership_plan.h"
 #include "cluster/node.h"
+#include "cluster/propose/propose.h"
+#include "cluster/quarantine/quarantine.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -163,8 +169,8 @@ static bool may_freeze(const struct kvapp_node *node, const struct split_driver 
 {
     const struct raft_logged_membership *logged = raft_membership(node->core.raft);
     bool is_settled = logged->index <= node->core.commit_index && !logged->membership.joint &&
-                      !dispute_is_open(node) && !quarantine_is_held(&node->quarantine) &&
-                      !disk_is_full(&node->disk_full) && !level_is_rising(node) &&
+                      !dispute_is_open(node) && !quarantine_is_held(node->quarantine) &&
+                      !disk_is_full(node->disk_full) && !level_is_rising(node) &&
                       raft_transfer_target(node->core.raft) == 0 &&
                       kv_map(node_kv(node))->followed == 0;
     for (size_t i = 0; i < driver->row.member_count; i++) {
@@ -179,7 +185,7 @@ static void freeze(struct kvapp_node *node, const struct split_driver *driver)
 {
     const uint64_t generation = raft_term(node->core.raft) >> RAFT_GENERATION_SHIFT;
     split_log(node, "freeze", 2, (uint64_t[]){driver->row.identity, generation});
-    propose_hold(&node->proposer, true);
+    propose_hold(node->proposer, true);
 }
 
 static void copy(struct kvapp_node *node, struct split_driver *driver)
@@ -287,7 +293,7 @@ void split_parent_step(struct kvapp_node *node, struct split_driver *driver)
         driver->attempt =
             (struct split_attempt){.term = term, .began_ms = shared_now_ms(&node->shared)};
     }
-    new_servers_set_limit(&node->new_servers, driver->child, send_limit(node, driver));
+    new_servers_set_limit(node->new_servers, driver->child, send_limit(node, driver));
     if (driver->split.phase == SPLIT_RELEASED) {
         announce(node, driver, driver->split.time_ms);
         return;

@@ -3,7 +3,10 @@
 
 #include "base/memory.h"
 #include "base/mutation.h"
+#include "cluster/members/membership.h"
 #include "cluster/node.h"
+#include "cluster/propose/propose.h"
+#include "cluster/snapshots/snapshots.h"
 #include "shards/split/driver.h"
 #include "store/commands/call.h"
 
@@ -102,7 +105,7 @@ static bool may_log(const struct kvapp_node *node)
 /* During a snapshot, a sweep would copy every leaf. Like a delete, it runs on a full disk. */
 static void sweep(struct kvapp_node *node)
 {
-    if (may_log(node) && snapshot_is_idle(&node->snapshot)) {
+    if (may_log(node) && snapshot_is_idle(node->snapshot)) {
         split_log(node, "sweep", 0, NULL);
     }
 }
@@ -114,7 +117,7 @@ static bool drive(struct kvapp_node *node, struct split_driver *driver)
     /* A restored or recovered copy leaves the split to the operator. */
     if (split->phase == SPLIT_NONE || driver->row.cluster_id != node->cluster_id ||
         new_servers_include_self(node)) {
-        new_servers_set_limit(&node->new_servers, 0, 0);
+        new_servers_set_limit(node->new_servers, 0, 0);
         return false;
     }
     const bool is_child =
@@ -130,7 +133,7 @@ static bool drive(struct kvapp_node *node, struct split_driver *driver)
     }
     split_parent_step(node, driver);
     return split->phase == SPLIT_FROZEN ||
-           (propose_is_holding(&node->proposer) && propose_has_first(node));
+           (propose_is_holding(node->proposer) && propose_has_first(node));
 }
 
 static void step_with_state(struct kvapp_node *node, const struct map *map)
@@ -144,8 +147,8 @@ static void step_with_state(struct kvapp_node *node, const struct map *map)
         read_records(node, driver, map);
     }
     const bool holds_writes = drive(node, driver) && !MUTATION(write_while_frozen);
-    node->shared.more_work |= propose_is_holding(&node->proposer) != holds_writes;
-    propose_hold(&node->proposer, holds_writes);
+    node->shared.more_work |= propose_is_holding(node->proposer) != holds_writes;
+    propose_hold(node->proposer, holds_writes);
     if (driver->split.phase == SPLIT_NONE && may_log(node)) {
         split_parent_remove_servers(node);
     }

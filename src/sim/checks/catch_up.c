@@ -6,6 +6,8 @@
 #include "sim/checks/server_checks.h"
 
 #include "base/amounts.h"
+#include "cluster/known_members.h"
+#include "cluster/snapshots/compaction.h"
 #include "sim/cluster.h"
 
 #include <inttypes.h>
@@ -42,9 +44,9 @@ void catch_up_check(struct simulation *simulation, struct server *server)
     struct cluster *cluster = server->cluster;
     uint64_t before = server->view.base;
     uint64_t base = raft_base_index(leader->core.raft);
-    bool gave_up = leader->compaction.given_up != server->view.given_up;
+    bool gave_up = leader->compaction->given_up != server->view.given_up;
     server->view.base = base;
-    server->view.given_up = leader->compaction.given_up;
+    server->view.given_up = leader->compaction->given_up;
     if (base <= before || gave_up || raft_role(leader->core.raft) != RAFT_LEADER) {
         return;
     }

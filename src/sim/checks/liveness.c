@@ -1,6 +1,11 @@
 #include "sim/checks/liveness.h"
 
 #include "base/amounts.h"
+#include "cluster/quarantine/quarantine.h"
+#include "cluster/reads/reads.h"
+#include "cluster/snapshots/snapshots.h"
+#include "cluster/writes/pending_writes.h"
+#include "cluster/writes/write_queue.h"
 #include "raft/membership.h"
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
@@ -112,14 +117,14 @@ static bool is_needed(const struct cluster *cluster, const struct outbound *outb
 
 static bool is_idle(const struct cluster *cluster, const struct kvapp_node *node)
 {
-    if (!pending_writes_empty(&node->pending_writes) || !reads_none(node) ||
-        node->shared.waiting_bytes != 0 || node->snapshot.state != SNAPSHOT_IDLE ||
-        node->snapshot.releasing != NULL ||
-        node->peers->snapshot_receive.state != SNAPSHOT_RECEIVE_IDLE || node->load.kv != NULL ||
+    if (!pending_writes_empty(node->pending_writes) || !reads_none(node) ||
+        node->shared.waiting_bytes != 0 || node->snapshot->state != SNAPSHOT_IDLE ||
+        node->snapshot->releasing != NULL ||
+        node->peers->snapshot_receive.state != SNAPSHOT_RECEIVE_IDLE || node->load->kv != NULL ||
         node->shared.has_dropped_state || node->peers->inbox.size != 0 ||
-        request_queue_size(&node->queue.writes) > 0 ||
-        request_queue_size(&node->queue.scripts) > 0 || !list_empty(&node->front->clients->stuck) ||
-        !list_empty(&node->front->clients->clogged)) {
+        request_queue_size(&node->queue->writes) > 0 ||
+        request_queue_size(&node->queue->scripts) > 0 ||
+        !list_empty(&node->front->clients->stuck) || !list_empty(&node->front->clients->clogged)) {
         return false;
     }
     for (size_t i = 0; i < node->peers->outbound_count; i++) {
@@ -339,7 +344,7 @@ static uint64_t terms_with_slow_disks(const struct cluster *cluster, uint64_t el
             !internals_term_is_durable(node->core.raft)) {
             const bool is_slow = faults_affected_disk(cluster->simulation->faults,
                                                       &cluster->servers[i], SLOW_SYNC_US);
-            terms += 1 + (is_slow ? 1000 * node->quarantine.stall.limit_ms / election_us : 0);
+            terms += 1 + (is_slow ? 1000 * node->quarantine->stall.limit_ms / election_us : 0);
         }
     }
     return terms;

@@ -1,5 +1,6 @@
 #include "sim/checks/quorums.h"
 
+#include "cluster/founding.h"
 #include "raft/membership.h"
 #include "sim/checks/reference_log.h"
 #include "sim/cluster.h"

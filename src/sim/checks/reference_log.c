@@ -12,6 +12,7 @@
 #include "store/kv/kv.h"
 #include "store/records/backups.h"
 #include "wire/peer_frames/membership.h"
+#include "wire/peer_frames/quarantine.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

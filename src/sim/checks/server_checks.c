@@ -1,6 +1,10 @@
 #include "sim/checks/server_checks.h"
 
 #include "base/memory.h"
+#include "cluster/apply/apply.h"
+#include "cluster/reads/reads.h"
+#include "cluster/snapshots/compaction.h"
+#include "cluster/state_machine/replay.h"
 #include "raft/membership.h"
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
@@ -459,8 +463,8 @@ static void check_restart(struct simulation *simulation, const struct server *se
 {
     const struct view *view = &server->view;
     const struct kvapp_node *node = server->node;
-    const bool is_done = !server->is_witness && replay_is_done(&node->replay);
-    if (view->applied < view->applied_before && (is_done || node->reads.stale_served)) {
+    const bool is_done = !server->is_witness && replay_is_done(node->replay);
+    if (view->applied < view->applied_before && (is_done || node->reads->stale_served)) {
         simulation_fail(simulation, "restart",
                         "%s serves the state of entry %" PRIu64 ", but had applied entry %" PRIu64
                         " before its restart",
@@ -469,10 +473,10 @@ static void check_restart(struct simulation *simulation, const struct server *se
     if (view->applied_before == 0 || server->heard_leader) {
         return;
     }
-    if (node->reads.stale_served) {
+    if (node->reads->stale_served) {
         simulation_reached(simulation, REACHED_STALE_ALONE);
     }
-    if (view->applied >= node->replay.marked_index && node->replay.marked_index > 0) {
+    if (view->applied >= node->replay->marked_index && node->replay->marked_index > 0) {
         simulation_reached(simulation, is_done ? REACHED_REPLAYED_ALONE : REACHED_REPLAY_AWAITED);
     }
 }
@@ -482,7 +486,7 @@ static void check_restart(struct simulation *simulation, const struct server *se
 static void check_branches(struct simulation *simulation, const struct server *server)
 {
     const struct kvapp_node *node = server->node;
-    if (node->apply.is_reading) {
+    if (node->apply->is_reading) {
         simulation_reached(simulation, REACHED_READ_FROM_DISK);
     }
     for (size_t i = 0; i < node->peers->outbound_count; i++) {
@@ -498,7 +502,7 @@ static void check_branches(struct simulation *simulation, const struct server *s
     if (internals_window_is_full(node->core.raft)) {
         simulation_reached(simulation, REACHED_WINDOW_FULL);
     }
-    if (node->compaction.withheld) {
+    if (node->compaction->withheld) {
         simulation_reached(simulation, REACHED_LOG_WITHHELD);
     }
     if (kv_is_suspended(node->machine.kv) && !state_machine_lacks_memory(&node->machine)) {

@@ -2,6 +2,8 @@
 
 #include "base/amounts.h"
 #include "base/memory.h"
+#include "cluster/cluster_clock.h"
+#include "cluster/disk/disk_full.h"
 #include "cluster/interface/health.h"
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
@@ -42,9 +44,9 @@ struct service {
 /* view_health may correct the cluster clock, which would change the run. */
 static void read_health(const struct server *server, struct health *ret_health)
 {
-    const struct cluster_clock clock = server->node->clock;
+    const struct cluster_clock clock = *server->node->clock;
     view_health(server->node, HEALTH_PUBLIC, ret_health);
-    server->node->clock = clock;
+    *server->node->clock = clock;
 }
 
 /* The memory check covers refusals in runs whose data may outgrow the memory, but not refusals for
@@ -53,7 +55,7 @@ static bool may_be_full(const struct simulation *simulation)
 {
     const struct server *leader = cluster_raft_leader(simulation->cluster);
     return memory_faults_are_drawn(simulation->memory) &&
-           (leader == NULL || !disk_full_is_short(&leader->node->disk_full));
+           (leader == NULL || !disk_full_is_short(leader->node->disk_full));
 }
 
 static bool is_ready(const struct simulation *simulation, const struct health *health)

@@ -1,6 +1,9 @@
 #include "sim/checks/troubles.h"
 
 #include "base/amounts.h"
+#include "cluster/disk/disk_full.h"
+#include "cluster/memory/eviction.h"
+#include "cluster/snapshots/catch_up.h"
 #include "sim/checks/liveness.h"
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
@@ -36,8 +39,8 @@ bool troubles_is_too_small(const struct server *server)
 {
     const struct kvapp_node *node = server->node;
     return node != NULL && is_learner(server) &&
-           memory_faults_are_tight(server->simulation->memory) && node->catch_up.is_too_small &&
-           memory_capacity(&node->memory) < node->catch_up.leader.state_size;
+           memory_faults_are_tight(server->simulation->memory) && node->catch_up->is_too_small &&
+           memory_capacity(&node->memory) < node->catch_up->leader.state_size;
 }
 
 static bool has_fault(const struct server *server)
@@ -79,7 +82,7 @@ static bool has_own_trouble(const struct troubles *troubles, const struct server
         return now_us < troubles->injected_us + STARTING_US;
     }
     return lacks_entries(troubles, server) || troubles_is_too_small(server) ||
-           (troubles_disk_is_full(server) && disk_is_full(&node->disk_full));
+           (troubles_disk_is_full(server) && disk_is_full(node->disk_full));
 }
 
 static bool has_bad_client_link(const struct server *server)
@@ -128,7 +131,7 @@ static bool awaits_evictions(const struct simulation *simulation, const struct s
 {
     return leader != NULL && memory_faults_cache_room(simulation->memory) != 0 &&
            memory_faults_are_tight(simulation->memory) &&
-           leader->node->eviction.waits_since_ms != 0;
+           leader->node->eviction->waits_since_ms != 0;
 }
 
 /* Once a change has committed, the new members may have the quorum that the old ones lacked. The

@@ -10,6 +10,8 @@
 #include "sim/checks/server_checks.h"
 
 #include "base/amounts.h"
+#include "cluster/snapshots/snapshots.h"
+#include "cluster/state_machine/dispute.h"
 #include "sim/checks/reference_log.h"
 #include "sim/cluster.h"
 
@@ -72,7 +74,7 @@ void witness_check_turn(struct simulation *simulation, struct server *server)
     if (dispute_is_open(node)) {
         simulation_fail(simulation, "witness", "%s disputes a correct state", server->name);
     } else if (!server->is_witness) {
-        log->committed[node->snapshot.index].has_snapshot = true;
+        log->committed[node->snapshot->index].has_snapshot = true;
     } else if (kvapp_node_applied_index(node) != 0) {
         simulation_fail(simulation, "witness", "%s, a witness, applies entries", server->name);
     } else {

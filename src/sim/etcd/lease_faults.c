@@ -1,6 +1,7 @@
 #include "sim/etcd/lease_faults.h"
 
 #include "base/protobuf.h"
+#include "cluster/cluster_clock.h"
 #include "etcd/etcd_front.h"
 #include "etcd/state/keyspace.h"
 #include "sim/checks/service.h"
@@ -17,7 +18,7 @@ static bool expires_soon(const struct server *leader)
 {
     const struct map *map = view_map(leader->node);
     const uint64_t time_ms =
-        cluster_clock_time_us(&leader->node->clock, io_now_us(leader->io)) / 1000;
+        cluster_clock_time_us(leader->node->clock, io_now_us(leader->io)) / 1000;
     const uint64_t end_ms = map == NULL ? UINT64_MAX : etcd_leases_first_end_ms(map);
     return end_ms <= time_ms + TICK_MS && end_ms + TICK_MS >= time_ms;
 }

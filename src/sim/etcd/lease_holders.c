@@ -10,6 +10,8 @@
 #include "sim/clients/client_kinds.h"
 
 #include "base/amounts.h"
+#include "cluster/cluster_clock.h"
+#include "cluster/disk/disk_full.h"
 #include "etcd/etcd_front.h"
 #include "etcd/state/calls.h"
 #include "etcd/state/keyspace.h"
@@ -153,7 +155,7 @@ static bool is_calm(const struct cluster *cluster, const struct server *leader, 
         }
         if (node == NULL || !view_is_serving(node) || sim_host_is_paused(server->host) ||
             view_leader(node) != leader->node->config.id || node_progress(node) < index ||
-            (troubles_disk_is_full(server) && disk_is_full(&node->disk_full))) {
+            (troubles_disk_is_full(server) && disk_is_full(node->disk_full))) {
             return false;
         }
     }
@@ -168,7 +170,7 @@ static void check_bound(struct holder *holder)
     const uint64_t passed_us = now_us(holder) - holder->tick_us;
     const uint64_t time_ms =
         leader == NULL ? holder->tick_time_ms
-                       : cluster_clock_time_us(&leader->node->clock, io_now_us(leader->io)) / 1000;
+                       : cluster_clock_time_us(leader->node->clock, io_now_us(leader->io)) / 1000;
     if (is_calm(simulation->cluster, leader, holder->tick_index)) {
         /* A slow clock prolongs every lease. */
         holder->calm_us += least(passed_us, 1000 * minus(time_ms, holder->tick_time_ms));

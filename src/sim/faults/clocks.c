@@ -1,6 +1,7 @@
 #include "sim/faults/clocks.h"
 
 #include "base/memory.h"
+#include "cluster/cluster_clock.h"
 #include "log/entry.h"
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
@@ -303,7 +304,7 @@ void clocks_check_end(struct clocks *clocks, const struct server *leader)
 {
     struct simulation *simulation = clocks->simulation;
     const struct kvapp_node *node = leader->node;
-    const uint64_t time_us = cluster_clock_time_us(&node->clock, io_now_us(node->io));
+    const uint64_t time_us = cluster_clock_time_us(node->clock, io_now_us(node->io));
     uint32_t silent = quorums_broken_disks(simulation->cluster);
     count(clocks);
     struct stamp stamp = stamp_now(clocks, time_us / 1000);

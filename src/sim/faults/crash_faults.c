@@ -95,7 +95,7 @@ static bool another_keeps_results(const struct server *server)
 {
     for (size_t i = 0; i < server->cluster->count; i++) {
         struct kvapp_node *node = server->cluster->servers[i].node;
-        if (i != server->number && node != NULL && node->script_results.queue.size > 0) {
+        if (i != server->number && node != NULL && node->script_results->queue.size > 0) {
             return true;
         }
     }
@@ -166,7 +166,7 @@ static void force_void(struct crash_faults *faults, struct kvapp_node *node)
 {
     const struct testimony testimony = voiding_testimony(node, faults->index, 0);
     if (!testimony_is_proof(&testimony)) {
-        node->quarantine.forced_index = faults->index;
+        node->quarantine->forced_index = faults->index;
         faults->is_forced = true;
     }
 }
@@ -175,7 +175,7 @@ void crash_faults_before_turn(struct crash_faults *faults, struct server *server
 {
     struct kvapp_node *node = server->node;
     /* The reference has applied every entry without a planted bug, so none may be voided. */
-    node->quarantine.starved_ms = UINT64_MAX;
+    node->quarantine->starved_ms = UINT64_MAX;
     if (!faults->on) {
         return;
     }
@@ -183,20 +183,20 @@ void crash_faults_before_turn(struct crash_faults *faults, struct server *server
     node->machine.trap_context = server;
     const bool has_help = faults->victims != 0 && now_us(faults) >= faults->help_us;
     const struct logged_decision *hold =
-        decisions_open_hold(&node->quarantine.decisions, faults->index, UINT64_MAX);
+        decisions_open_hold(&node->quarantine->decisions, faults->index, UINT64_MAX);
     const bool races = faults->ends_with_hold && faults->victims != 0 && !faults->is_forced &&
                        hold != NULL && decision_subject(hold) == faults->index;
     if (races || (has_help && faults->victims != ALL_SERVERS)) {
         fix(faults);
     } else if (has_help && node->shared.state == NODE_SERVING && node->core.role == RAFT_LEADER &&
-               node->quarantine.held.index == faults->index) {
+               node->quarantine->held.index == faults->index) {
         force_void(faults, node);
     }
     const struct reference_log *log = faults->simulation->reference_log;
-    const uint64_t held = crash_record_held_index(node->quarantine.record);
+    const uint64_t held = crash_record_held_index(node->quarantine->record);
     if (held != 0 && !log->committed[held].is_void &&
         (held != faults->index || faults->victims == 0)) {
-        crash_record_allow_retry(node->quarantine.record); /* as a new executable does */
+        crash_record_allow_retry(node->quarantine->record); /* as a new executable does */
     }
 }
 
@@ -206,7 +206,7 @@ void crash_faults_before_turn(struct crash_faults *faults, struct server *server
 static void check_blame(struct crash_faults *faults, const struct server *server)
 {
     struct simulation *simulation = faults->simulation;
-    const struct crash_record *record = server->node->quarantine.record;
+    const struct crash_record *record = server->node->quarantine->record;
     if (record == NULL || record->crash_count == 0) {
         return;
     }
@@ -242,7 +242,7 @@ bool crash_faults_after_turn(struct crash_faults *faults, struct server *server)
     /* It has no fingerprint, because the clients' checks do not expect refusals. */
     struct evidence evidence = {.index = index};
     memcpy(evidence.label.name, planted, sizeof planted);
-    crash_record_add_death(server->node->quarantine.record, CRASH_CHECK, &evidence, 0);
+    crash_record_add_death(server->node->quarantine->record, CRASH_CHECK, &evidence, 0);
     cluster_crash(server, SIM_CRASH_KILL, prng_between(&faults->chance, 1, RESTART_US_MAX));
     return true;
 }

@@ -3,6 +3,7 @@
 #include "base/amounts.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "cluster/disk/small_disk.h"
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
 #include "sim/checks/service.h"
@@ -269,7 +270,7 @@ static void inject_small(struct faults *faults)
     }
     struct sim_disk_faults disk = *sim_disk_get(server->host);
     disk.space = larger(sim_disk_used(server->host), 1);
-    server->node->small_disk.read_space = read_space;
+    server->node->small_disk->read_space = read_space;
     set_disk_faults(faults, server, &disk, 10 * SECOND_US, 60 * SECOND_US);
 }
 

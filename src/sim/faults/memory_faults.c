@@ -11,6 +11,9 @@
 #include "sim/faults/memory_faults.h"
 
 #include "base/memory.h"
+#include "cluster/disk/disk_full.h"
+#include "cluster/memory/eviction.h"
+#include "cluster/snapshots/snapshots.h"
 #include "sim/checks/reference_log.h"
 #include "sim/clients/client_kinds.h"
 #include "sim/clients/workload.h"
@@ -135,7 +138,7 @@ bool memory_faults_are_tight(const struct memory_faults *faults)
 static uint64_t state_size(const struct kvapp_node *node)
 {
     return (node->machine.kv == NULL ? 0 : kv_memory(node->machine.kv)) +
-           snapshot_load_memory(&node->load);
+           snapshot_load_memory(node->load);
 }
 
 /* Lets allocations of the state machine fail, if this server has no memory left, and commands take
@@ -170,7 +173,7 @@ void memory_faults_set_available(struct memory_faults *faults, struct server *se
         return;
     }
     set_limits(faults, server);
-    server->node->eviction.first_database = CACHE_FIRST_DATABASE;
+    server->node->eviction->first_database = CACHE_FIRST_DATABASE;
     const uint64_t state = state_size(server->node) + slabs_holes(&server->node->memory.slabs);
     uint64_t available = faults->room + faults->reserve;
     available = available > state ? available - state : 0;
@@ -189,7 +192,7 @@ void memory_faults_set_available(struct memory_faults *faults, struct server *se
 void memory_faults_check_size(struct memory_faults *faults, const struct server *server)
 {
     const uint64_t state = faults->on ? state_size(server->node) : 0;
-    if (server->node->eviction.waits_since_ms != 0) {
+    if (server->node->eviction->waits_since_ms != 0) {
         simulation_reached(faults->simulation, REACHED_EVICTION_AWAITED);
     }
     if (state > faults->room + faults->reserve) {
@@ -249,7 +252,7 @@ static void wait_for_disks(struct memory_faults *faults)
         bool is_full = false;
         for (size_t i = 0; i < cluster->count; i++) {
             const struct kvapp_node *node = cluster->servers[i].node;
-            is_full = is_full || (node != NULL && disk_full_is_short(&node->disk_full));
+            is_full = is_full || (node != NULL && disk_full_is_short(node->disk_full));
         }
         if (!is_full) {
             return;

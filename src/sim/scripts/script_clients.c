@@ -14,6 +14,7 @@
 
 #include "base/memory.h"
 #include "base/number.h"
+#include "cluster/state_machine/replay.h"
 #include "redis/connection.h"
 #include "server/connections/front.h"
 #include "sim/checks/reference_log.h"
@@ -97,7 +98,7 @@ static void add_script(struct script_clients *clients, const char *key, struct b
 {
     const struct kvapp_node *node = node_of(&clients->listener);
     /* A server cannot tell the age of entries that it missed before it first heard of a leader. */
-    const bool is_logged = node != NULL && node->replay.first_term != 0;
+    const bool is_logged = node != NULL && node->replay->first_term != 0;
     buf_print(out,
               "EVAL \"local n = redis.call('INCR', KEYS[1]) redis.call('PUBLISH', 'jobs', ARGV[1]) "
               "return n\" 1 %s %zu\r\n",

@@ -6,6 +6,8 @@
 #include "sim/shards/run.h"
 
 #include "base/amounts.h"
+#include "cluster/known_members.h"
+#include "cluster/members/membership.h"
 #include "cluster/node.h"
 #include "cluster/peers/peers.h"
 #include "store/slots/records.h"

@@ -19,6 +19,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/utf8.h"
+#include "cluster/known_members.h"
 #include "log/entry.h"
 #include "sim/checks/reference_log.h"
 #include "sim/cluster.h"
