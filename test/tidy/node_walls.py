@@ -25,6 +25,7 @@ LAYERS = [
     ["interface"],
     ["health"],
     ["admin"],
+    ["peers"],
 ]
 HEIGHTS = {name: height for height, layer in enumerate(LAYERS) for name in layer}
 NODE = "src/cluster/node.h"
@@ -37,8 +38,7 @@ def directory_of(path: str) -> str:
 
 
 def node_files(tree: Tree) -> dict[str, str]:
-    return {path: code_of(tree[path]) for path in sources(tree, "src/cluster/*.[ch]")
-            if directory_of(path) != "peers"}
+    return {path: code_of(tree[path]) for path in sources(tree, "src/cluster/*.[ch]")}
 
 
 def owners_of_functions(files: dict[str, str]) -> dict[str, str]:

@@ -84,6 +84,21 @@ static inline const char *membership_refusal(const struct membership_state *memb
                : NULL;
 }
 
+static inline uint64_t membership_own_index(const struct membership_state *membership)
+{
+    return membership->own_index;
+}
+
+static inline bool membership_has_changed(const struct membership_state *membership)
+{
+    return membership->has_changed;
+}
+
+static inline void membership_set_changed(struct membership_state *membership, bool has_changed)
+{
+    membership->has_changed = has_changed;
+}
+
 /* ---- splits ---- */
 
 /*

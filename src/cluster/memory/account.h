@@ -442,4 +442,9 @@ static inline const struct memory_reports *memory_reports(const struct memory_ac
     return &memory->members;
 }
 
+static inline void memory_forget_member(struct memory_account *memory, uint64_t id)
+{
+    memory_reports_forget(&memory->members, id);
+}
+
 #endif

@@ -195,8 +195,8 @@ static void give_up_leader(const struct kvapp_node *node, struct forwarded *forw
 {
     forwarded->is_given_up = true;
     if (is_traceable(forwarded)) {
-        deadline_ms =
-            leader_deadline_ms(node, shared_now_ms(&node->shared)) - node->machine.busy_ms;
+        deadline_ms = leader_deadline_ms(node, shared_now_ms(&node->shared)) -
+                      state_machine_busy_ms(&node->machine);
     }
     if (forwarded->deadline_ms > deadline_ms) {
         forwarded->deadline_ms = deadline_ms;
@@ -216,7 +216,7 @@ static void keep_until(struct forwarded *forwarded, uint64_t revision, const str
 static bool hold(struct kvapp_node *node, struct forwarded *forwarded, const struct reply *reply)
 {
     if (!forwarded->client.waits_until_applied || forwarded->client.is_read || reply->status != 0 ||
-        reply->revision <= kv_revision(node->machine.kv) ||
+        reply->revision <= kv_revision(node_kv(node)) ||
         (forwarded->client.is_script && reply->count == 0) || reads_need_leader(node)) {
         return false;
     }
@@ -398,7 +398,7 @@ static void end_expired(struct kvapp_node *node, uint64_t until_ms, const char *
                    (forwarded->deadline_ms <= until_ms ||
                     (forwarded->held_revision == 0
                          ? !forward_leader_answers(node, forwarded)
-                         : forwarded->held_revision <= kv_revision(node->machine.kv)))) {
+                         : forwarded->held_revision <= kv_revision(node_kv(node))))) {
             end_applied(node, forwarded);
         } else if (forwarded->client.is_read && forwarded->deadline_ms <= until_ms) {
             end_to_send_again(node, forwarded);
@@ -512,7 +512,7 @@ static void find_lost(struct kvapp_node *node, bool may_send)
 {
     for (int is_script = 0; is_script <= 1; is_script++) {
         const struct forward_marker *marker = &node->peers->forwards.markers[is_script];
-        if (marker->revision != 0 && marker->revision <= kv_revision(node->machine.kv)) {
+        if (marker->revision != 0 && marker->revision <= kv_revision(node_kv(node))) {
             end_lost(node, is_script);
         }
         if (may_send && marker->lost_tag != 0 && !marker->is_sent && marker->revision == 0 &&

@@ -22,7 +22,7 @@ void forward_respond(struct caller *caller, const struct request *request,
 {
     struct kvapp_node *node = caller->node;
     struct send_buffer *out = peers_reply_buffer(node->peers, request->context);
-    continuation_drop(&node->machine.loans, &result->reply);
+    continuation_drop(state_machine_loans(&node->machine), &result->reply);
     if (out == NULL) {
         /* That server may still use an old connection from here, on which no response would ever
          * come. Close its own connection, so that both are made anew. */
@@ -30,11 +30,11 @@ void forward_respond(struct caller *caller, const struct request *request,
         timeline_free(request->timeline);
         return;
     }
-    const struct loans *loans = &node->machine.loans;
+    const struct loans *loans = state_machine_loans(&node->machine);
     if (request->tag != 0 && (!list_empty(request->is_script ? &loans->of_scripts : &loans->lent) ||
                               result->reply.is_continued)) {
         /* The follower may wait until it has applied the entry: forward_loans.c. */
-        reads_announce_commit(node, kv_applied_index(node->machine.kv));
+        reads_announce_commit(node, kv_applied_index(node_kv(node)));
     }
     char text[OUT_OF_MEMORY_SIZE];
     const char *sentence = result_sentence(result, text);
@@ -78,7 +78,7 @@ static int send_piece(struct kvapp_node *node, uint64_t from, const struct forwa
     if (err != 0) {
         return err;
     }
-    struct loans *loans = &node->machine.loans;
+    struct loans *loans = state_machine_loans(&node->machine);
     struct buf piece = {0};
     loans_renew(loans, question.number, question.last);
     const bool exists = loans_read(loans, question.number, question.offset, question.size, &piece);

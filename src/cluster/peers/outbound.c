@@ -253,7 +253,7 @@ static void send_hello(struct outbound *outbound)
         .from = node->config.id,
         .to = joins ? 0 : outbound->id,
         .incarnation = node->incarnation,
-        .membership_index = node->membership->own_index,
+        .membership_index = membership_own_index(node->membership),
         .priority = node->options.priority,
         .unheard = !inbound_is_connected(node->peers, outbound->id),
         .lost = !joins && raft_is_repairing(node->core.raft),

@@ -154,14 +154,14 @@ static void set_address(struct outbound *outbound, const char *address)
 
 void peers_update(struct kvapp_node *node)
 {
-    if (!(node->peers->needs_update || node->membership->has_changed) ||
+    if (!(node->peers->needs_update || membership_has_changed(node->membership)) ||
         node->shared.state == NODE_CLOSING) {
         return;
     }
     node->peers->needs_update = false;
     /* A server counts as removed only when that is committed, so this is repeated until then. */
-    node->membership->has_changed =
-        raft_membership(node->core.raft)->index > node->core.commit_index;
+    membership_set_changed(node->membership,
+                           raft_membership(node->core.raft)->index > node->core.commit_index);
     inbound_recheck_members(node);
     for (size_t i = 0; i < node->peers->outbound_count; i++) {
         const struct outbound *outbound = &node->peers->outbounds[i];
@@ -207,7 +207,7 @@ void peers_note_hello(struct kvapp_node *node, const struct peer_hello *hello, c
     }
     struct outbound *outbound = &node->peers->outbounds[slot];
     if (outbound->level != 0 && outbound->is_witness != hello->witness) {
-        memory_reports_forget(&node->memory.members, hello->from);
+        memory_forget_member(&node->memory, hello->from);
     }
     outbound->empty_us = 0;
     outbound->level = hello->protocol_max;

@@ -11,7 +11,7 @@ static struct reply_ahead *begin(struct kvapp_node *node, const struct forwarded
                                  const struct ahead_chunk *first)
 {
     struct reply_ahead *ahead = memory_new(1, sizeof *ahead);
-    loans_init_for(&ahead->loans, &node->machine.loans);
+    loans_init_for(&ahead->loans, state_machine_loans(&node->machine));
     ahead->loans.server = forwarded->to;
     /* A reply may be copied into the client's send buffer, whereas loans are streamed. */
     const uint64_t needed = first->loan == 0 ? 2 * first->size : first->size;

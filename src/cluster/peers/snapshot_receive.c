@@ -98,12 +98,12 @@ void snapshot_receive_offer(struct kvapp_node *node, const struct snapshot_offer
         return;
     }
     if (transfer->state == SNAPSHOT_RECEIVE_FINISHING ||
-        transfer->state == SNAPSHOT_RECEIVE_DURABLE ||
-        node->snapshot->state == SNAPSHOT_COMMITTING || node->load->kv != NULL) {
+        transfer->state == SNAPSHOT_RECEIVE_DURABLE || snapshot_is_committing(node->snapshot) ||
+        snapshot_is_loading(node->load)) {
         send_status(inbound, SNAPSHOT_FAILED, 0, "this server is still finishing another snapshot");
         return;
     }
-    discard_note_commit(&node->snapshot->discard, offer->index);
+    discard_note_commit(snapshot_discard(node->snapshot), offer->index);
     const char *refusal = refusal_of(node, offer->from, offer->index);
     if (refusal != NULL) {
         send_status(inbound, SNAPSHOT_FAILED, 0, refusal);
@@ -176,7 +176,7 @@ void snapshot_receive_step(struct kvapp_node *node)
     if (transfer->state == SNAPSHOT_RECEIVE_DURABLE) {
         step_snapshot_received(node, &transfer->receive.meta, &transfer->membership,
                                transfer->offer.time_ms);
-        node->snapshot->received_count++;
+        snapshot_count_received(node->snapshot);
         end(transfer, SNAPSHOT_INSTALLED, "");
         return;
     }

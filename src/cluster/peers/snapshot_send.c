@@ -71,7 +71,7 @@ static void end(struct snapshot_send *transfer, bool ok, const char *reason)
     }
     transfer->state = SNAPSHOT_SEND_ENDED;
     transfer->ok = ok;
-    node->snapshot->sent_count += ok ? 1 : 0;
+    snapshot_count_sent(node->snapshot, ok);
     transfer->report_us = io_now_us(node->io) + (ok ? 0 : RETRY_US);
     io_timer_cancel(node->io, &transfer->rate_timer);
     TRACE(&node->trace, level_of_news(transfer), "snapshot %" PRIu64 " to node %" PRIu64 ": %s",

@@ -230,7 +230,7 @@ static bool has_left(const struct kvapp_node *node, const struct peer_hello *hel
 
 static bool is_joining(const struct kvapp_node *node)
 {
-    return node->membership->own_index == PEER_NO_MEMBERSHIP;
+    return membership_own_index(node->membership) == PEER_NO_MEMBERSHIP;
 }
 
 static void explain(const struct search *search, char ret_text[REFUSAL_TEXT_SIZE])

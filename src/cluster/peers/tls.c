@@ -189,7 +189,7 @@ static bool names_a_member(const struct kvapp_node *node, const struct io_stream
 /* Until its own addition arrives, a new server knows only past members, which may all have left. */
 static bool is_joining(const struct kvapp_node *node)
 {
-    return node->membership->own_index == PEER_NO_MEMBERSHIP;
+    return membership_own_index(node->membership) == PEER_NO_MEMBERSHIP;
 }
 
 int inbound_check_trust(const struct inbound *inbound, uint64_t from,

@@ -187,4 +187,19 @@ static inline bool snapshot_is_loading(const struct snapshot_load *load)
     return load->kv != NULL;
 }
 
+static inline bool snapshot_is_committing(const struct snapshot *snapshot)
+{
+    return snapshot->state == SNAPSHOT_COMMITTING;
+}
+
+static inline void snapshot_count_sent(struct snapshot *snapshot, bool has_succeeded)
+{
+    snapshot->sent_count += has_succeeded;
+}
+
+static inline void snapshot_count_received(struct snapshot *snapshot)
+{
+    snapshot->received_count++;
+}
+
 #endif
