@@ -4,6 +4,7 @@
 #include "base/escape.h"
 #include "redis/administration/parameters.h"
 #include "redis/execute.h"
+#include "search/search_front.h"
 #include "search/state/merge/search_parts.h"
 #include "server/connections/front.h"
 #include "shards/redis_cluster/slot_report.h"
@@ -179,23 +180,13 @@ static void taken(const struct handler_call *call)
     }
 }
 
-static bool submit(struct client_connection *connection, const struct request *request,
-                   const struct command *command, struct slice bytes)
-{
-    const bool is_search = command_searches_all_shards(command);
-    if (is_search) {
-        shards_submit_search(connection->front->shards, request, bytes);
-    }
-    return is_search;
-}
-
 const struct redis_hooks search_hooks = {
     .precedes = &client_limits_hooks,
     .watches = watches,
     .before = before,
     .taken = taken,
     .as_config_set = as_config_set,
-    .submit = submit,
+    .submit = search_front_submit,
     .failed = note_error,
 };
 

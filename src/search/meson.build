@@ -117,6 +117,7 @@ search_sources = files(
     'search_front.c',
     'statistics.c',
     'fan_out/drops.c',
+    'fan_out/fan_out.c',
     'fan_out/queries.c',
     'fan_out/query_parts.c',
     'indexer/cache_files.c',

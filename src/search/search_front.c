@@ -1,15 +1,16 @@
 #include "search/search_front.h"
 
 #include "cluster/node.h"
+#include "search/fan_out/fan_out.h"
 #include "search/indexer/indexer.h"
 #include "search/indexer/linker.h"
 #include "search/state/merge/search_parts.h"
 #include "server/connections/front.h"
 #include "server/server.h"
-#include "shards/shards.h"
 
 void search_front_init(struct kvapp_node *node)
 {
+    fan_out_init(node->front->shards);
     indexer_init(node, node->server->owns_io ? io_random(node->io) : io_wall_ms(node->io));
 }
 
@@ -17,6 +18,7 @@ void search_front_done(struct kvapp_node *node)
 {
     linker_done(node);
     indexer_done(node);
+    fan_out_done(node->front->shards);
 }
 
 void search_front_cancel(struct kvapp_node *node)
@@ -37,6 +39,6 @@ bool search_front_submit(struct client_connection *connection, const struct requ
     if (!shards->is_sharded || !command_searches_all_shards(command)) {
         return false;
     }
-    shards_submit_search(shards, request, bytes);
+    queries_submit(shards, request, bytes);
     return true;
 }

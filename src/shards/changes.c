@@ -337,10 +337,12 @@ void changes_submit(struct shard_server *server, const struct request *request,
 void shards_submit_change(struct shards *shards, const struct request *request,
                           struct slice command, const char *user)
 {
+    struct shard_server *server = server_of(shards);
     if (shards->obstacle != NULL) {
         directory_refuse(shards, request);
-    } else if (!drops_take(server_of(shards), request, command, user)) {
-        changes_submit(server_of(shards), request, command, user);
+    } else if (server->search_hooks == NULL ||
+               !server->search_hooks->take_change(server, request, command, user)) {
+        changes_submit(server, request, command, user);
     }
 }
 
@@ -368,8 +370,8 @@ void shards_submit_own(struct shards *shards, struct request request, const stru
 bool shards_are_drained(const struct shards *shards)
 {
     const struct shard_server *server = server_of(shards);
-    return list_empty(&server->changes) && list_empty(&server->searches.queries) &&
-           list_empty(&server->searches.parts) && list_empty(&server->searches.drops);
+    return list_empty(&server->changes) &&
+           (server->search_hooks == NULL || server->search_hooks->is_drained(server->searches));
 }
 
 void shards_stop(struct shards *shards)
@@ -379,9 +381,9 @@ void shards_stop(struct shards *shards)
         fail_change(server, CONTAINER_OF(at, struct change, at), KV_ERR_OUTCOME_UNKNOWN,
                     "the server stopped before all shards had the change");
     }
-    queries_stop(server);
-    query_parts_stop(server);
-    drops_stop(server);
+    if (server->search_hooks != NULL) {
+        server->search_hooks->stop(server);
+    }
 }
 
 void changes_init(struct shard_server *server)

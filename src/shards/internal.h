@@ -5,7 +5,6 @@
 #include "base/list.h"
 #include "cluster/interface/view.h"
 #include "io/send_buffer.h"
-#include "search/fan_out/search.h"
 #include "shards/cpu_contention.h"
 #include "shards/shards.h"
 #include "shards/split/split.h"
@@ -65,6 +64,24 @@ struct users_lag {
     uint64_t since_ms; /* 0: it has the newest one, or is unreachable */
 };
 
+struct shard_searches;
+
+/* Searches across shards, which src/search/fan_out registers. It sets all of these. */
+struct shard_search_hooks {
+    /* Takes a FRAME_SHARD_QUERY or FRAME_SHARD_QUERY_RESULT. Returns as a frame_reader_fn does. */
+    int (*take_frame)(struct link *link, const struct frame *frame);
+    /* Takes a client's change of the shared items if it also deletes documents, and returns true.
+     * `user` is for the log, and may be NULL. */
+    bool (*take_change)(struct shard_server *server, const struct request *request,
+                        struct slice command, const char *user);
+    /* Called around changes_step, in each turn in which the shards have work. */
+    void (*before_changes)(struct shard_server *server);
+    void (*after_changes)(struct shard_server *server);
+    /* Whether no request is in progress. `stop` ends them, after the changes have stopped. */
+    bool (*is_drained)(const struct shard_searches *searches);
+    void (*stop)(struct shard_server *server);
+};
+
 struct shard_server {
     struct shards shared;
     struct shards_host host;
@@ -95,7 +112,8 @@ struct shard_server {
     uint64_t status_ms;
     struct users_lag users_lags[SHARDS_MAX];
 
-    struct shard_searches searches;
+    const struct shard_search_hooks *search_hooks; /* NULL: the server has no search */
+    struct shard_searches *searches;               /* the state of those hooks */
 
     struct split split;
     struct cpu_contention cpu_contention;

@@ -50,6 +50,7 @@ void links_opened(struct link *link)
 int links_take_frame(struct link *link, const struct frame *frame)
 {
     const struct shards_host *host = &link->server->host;
+    const struct shard_search_hooks *search = link->server->search_hooks;
     if (frame->type == FRAME_SHARD_DIRECTORY) {
         return directory_received(link, frame->payload);
     }
@@ -68,9 +69,8 @@ int links_take_frame(struct link *link, const struct frame *frame)
     case FRAME_SHARD_RELAY_RESULT:
         return changes_take_result(link, frame->payload);
     case FRAME_SHARD_QUERY:
-        return query_parts_take_query(link, frame->payload);
     case FRAME_SHARD_QUERY_RESULT:
-        return queries_take_result(link, frame->payload);
+        return search == NULL ? KV_ERR_MALFORMED : search->take_frame(link, frame);
     case FRAME_PUBLICATION:
         return host->on_publication(host->node, link->number, frame->payload);
     default:

@@ -17,9 +17,6 @@ struct shards *shards_new(const struct shards_host *host)
     directory_init(server);
     user_copy_init(server);
     changes_init(server);
-    queries_init(server);
-    query_parts_init(server);
-    drops_init(server);
     return &server->shared;
 }
 
@@ -30,10 +27,7 @@ void shards_free(struct shards *shards)
     caller_done(&server->directory_caller);
     caller_done(&server->copy.caller);
     caller_done(&server->changes_caller);
-    caller_done(&server->searches.merge_caller);
-    caller_done(&server->searches.part_caller);
-    caller_done(&server->searches.drop_caller);
-    split_done(&server_of(shards)->split);
+    split_done(&server->split);
     free(shards->directory);
     free(server);
 }
@@ -93,10 +87,13 @@ void shards_step(struct shards *shards)
         (shards->directory != NULL && view_leader(node) != server->status.leader)) {
         look(server);
     }
-    drops_step(server);
+    if (server->search_hooks != NULL) {
+        server->search_hooks->before_changes(server);
+    }
     changes_step(server);
-    query_parts_step(server);
-    queries_step(server);
+    if (server->search_hooks != NULL) {
+        server->search_hooks->after_changes(server);
+    }
 }
 
 void shards_flush(struct shards *shards)

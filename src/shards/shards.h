@@ -56,7 +56,7 @@ void shards_stop(struct shards *shards);
 void shards_close(struct shards *shards);
 bool shards_are_closed(const struct shards *shards);
 
-/* ---- requests: admission.c, changes.c, queries.c ---- */
+/* ---- requests: admission.c, changes.c ---- */
 
 bool shards_admit(const struct shards *shards, const struct command *command, unsigned addressed,
                   struct shard_refusal *ret_refusal);
@@ -69,10 +69,6 @@ void shards_submit_change(struct shards *shards, const struct request *request,
 
 void shards_submit_own(struct shards *shards, struct request request,
                        const struct command *command);
-
-/* As submit_anywhere, for a client's search that needs all shards: command_searches_all_shards. */
-void shards_submit_search(struct shards *shards, const struct request *request,
-                          struct slice command);
 
 /* ---- the other shards: status.c, links.c ---- */
 

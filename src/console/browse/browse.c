@@ -23,12 +23,12 @@
 #include "console/browse/reply.h"
 #include "console/browse/ticket.h"
 #include "console/pages/pages.h"
+#include "search/fan_out/fan_out.h"
 #include "search/indexer/index_status.h"
 #include "server/connections/front.h"
 #include "server/connections/scan_pace.h"
 #include "server/http_port/http_pages.h"
 #include "server/logins/login.h"
-#include "shards/shards.h"
 #include "store/kv/memory_scan.h"
 #include "wire/http/http_request.h"
 
@@ -197,7 +197,7 @@ static enum route_step submit_call(struct browse *browse)
     (void)wait_until(browse, browse->deadline_us); /* The result may come immediately. */
     connection_accept(connection, &request);
     if (connection->front->shards->is_sharded) {
-        shards_submit_search(connection->front->shards, &request, buf_slice(&call->command));
+        queries_submit(connection->front->shards, &request, buf_slice(&call->command));
     } else {
         submit_anywhere(request, buf_slice(&call->command));
     }

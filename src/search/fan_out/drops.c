@@ -12,7 +12,7 @@
  * shard with another version rejects it. DROPPING changes that version. So a delayed deletion has
  * no effect once the client has its OK, or once the user has lost the permission.
  */
-#include "shards/internal.h"
+#include "search/fan_out/fan_out.h"
 
 #include "base/memory.h"
 #include "base/number.h"
@@ -116,8 +116,8 @@ static void take_drop(struct drop *drop, const struct result *result)
 static void on_result(struct caller *caller, const struct request *request,
                       const struct result *result)
 {
-    struct shard_server *server = CONTAINER_OF(caller, struct shard_server, searches.drop_caller);
-    struct list *at = server->searches.drops.next;
+    struct shard_server *server = CONTAINER_OF(caller, struct shard_searches, drop_caller)->server;
+    struct list *at = server->searches->drops.next;
     while (CONTAINER_OF(at, struct drop, at)->number != request->id) {
         at = at->next;
     }
@@ -174,7 +174,7 @@ static void submit_phase(struct shard_server *server, struct drop *drop)
         encode_phase(drop, &command);
     }
     const struct request request = {
-        .caller = &server->searches.drop_caller,
+        .caller = &server->searches->drop_caller,
         .id = drop->number,
         .user = drop->request.user,
         .started_us = io_now_us(server->host.io),
@@ -186,7 +186,7 @@ static void submit_phase(struct shard_server *server, struct drop *drop)
     if (drop->phase == DROP_DROPPING || drop->phase == DROP_MISSING) {
         changes_submit(server, &request, buf_slice(&command), drop->user);
     } else {
-        shards_submit_search(&server->shared, &request, buf_slice(&command));
+        queries_submit(&server->shared, &request, buf_slice(&command));
     }
     buf_done(&command);
 }
@@ -199,20 +199,20 @@ bool drops_take(struct shard_server *server, const struct request *request, stru
         return false;
     }
     struct drop *drop = memory_new(1, sizeof *drop);
-    drop->number = ++server->searches.drop_count;
+    drop->number = ++server->searches->drop_count;
     drop->request = *request;
     drop->user = memory_copy_string(user == NULL ? "" : user);
     drop->version = own_version(server);
     buf_append_slice(&drop->command, bytes);
     list_init(&drop->at);
-    list_push(&server->searches.drops, &drop->at);
+    list_push(&server->searches->drops, &drop->at);
     node_wake(server->host.node);
     return true;
 }
 
 void drops_step(struct shard_server *server)
 {
-    struct list *drops = &server->searches.drops;
+    struct list *drops = &server->searches->drops;
     for (struct list *at = drops->next; at != drops;) {
         struct drop *drop = CONTAINER_OF(at, struct drop, at);
         at = at->next;
@@ -225,7 +225,7 @@ void drops_step(struct shard_server *server)
 /* The changes and queries have stopped before, which has ended every drop that waited for one. */
 void drops_stop(struct shard_server *server)
 {
-    for (struct list *at; (at = list_pop(&server->searches.drops)) != NULL;) {
+    for (struct list *at; (at = list_pop(&server->searches->drops)) != NULL;) {
         struct drop *drop = CONTAINER_OF(at, struct drop, at);
         CHECK(!drop->is_waiting);
         if (drop->phase == DROP_DROPPING) {
@@ -238,7 +238,7 @@ void drops_stop(struct shard_server *server)
 
 void drops_init(struct shard_server *server)
 {
-    list_init(&server->searches.drops);
-    caller_init(&server->searches.drop_caller, server->host.node, on_result);
-    server->searches.drop_caller.has_many_clients = true;
+    list_init(&server->searches->drops);
+    caller_init(&server->searches->drop_caller, server->host.node, on_result);
+    server->searches->drop_caller.has_many_clients = true;
 }

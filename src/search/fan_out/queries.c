@@ -16,7 +16,7 @@
  *
  * Callbacks only change a query. queries_step alone frees it.
  */
-#include "shards/internal.h"
+#include "search/fan_out/fan_out.h"
 
 #include "base/amounts.h"
 #include "base/memory.h"
@@ -65,8 +65,8 @@ struct query {
 };
 
 #define EACH_QUERY(server, each)                                                                   \
-    for (struct query *each = CONTAINER_OF((server)->searches.queries.next, struct query, at);     \
-         &each->at != &(server)->searches.queries;                                                 \
+    for (struct query *each = CONTAINER_OF((server)->searches->queries.next, struct query, at);    \
+         &each->at != &(server)->searches->queries;                                                \
          each = CONTAINER_OF(each->at.next, struct query, at))
 
 bool queries_have_memory(const struct shard_server *server, size_t held_size, size_t size)
@@ -84,7 +84,7 @@ static void forget_reply(struct shard_server *server, struct shard_reply *reply)
         shard_query_encode(&(struct shard_query){.tag = reply->tag}, link_begin_message(link));
         link_end_message(link);
     }
-    server->searches.collected_size -= reply->size;
+    server->searches->collected_size -= reply->size;
     buf_done(&reply->bytes);
     *reply = (struct shard_reply){0};
 }
@@ -234,7 +234,7 @@ static void take_failure(struct shard_server *server, struct query *query, size_
 /* Large queries must leave each other the memory for their merges. */
 static bool leaves_room(const struct shard_server *server, size_t own_size, size_t size)
 {
-    const size_t of_others = server->searches.collected_size + size - own_size;
+    const size_t of_others = server->searches->collected_size + size - own_size;
     return own_size <= HELD_SIZE_FREE || of_others <= HELD_SIZE_FREE ||
            of_others + own_size <= view_reply_room(server->host.node);
 }
@@ -252,13 +252,13 @@ static bool reserve(struct shard_server *server, struct query *query, struct sha
         fail_too_large(server, query);
         return false;
     }
-    if (!queries_have_memory(server, server->searches.collected_size, size) ||
+    if (!queries_have_memory(server, server->searches->collected_size, size) ||
         !leaves_room(server, own_size, size)) {
         query->has_lacked_memory = true;
         retry_all(server, query, "this server has no memory for the results of the shards");
         return false;
     }
-    server->searches.collected_size += size;
+    server->searches->collected_size += size;
     reply->size = size;
     (void)buf_reserve(&reply->bytes, size);
     return true;
@@ -366,7 +366,7 @@ static void ask(struct shard_server *server, struct query *query, size_t shard)
                                                  : "the connection to it is too slow"));
         return;
     }
-    const struct shard_query message = {++server->searches.tag_count, buf_slice(&query->command)};
+    const struct shard_query message = {++server->searches->tag_count, buf_slice(&query->command)};
     query->replies[shard] = (struct shard_reply){
         .state = REPLY_AWAITED, .tag = message.tag, .link = is_own ? 0 : link->number};
     if (is_own) {
@@ -435,10 +435,10 @@ static void ask_with_statistics(struct shard_server *server, struct query *query
 static void on_merged(struct caller *caller, const struct request *request,
                       const struct result *result)
 {
-    struct shard_server *server = CONTAINER_OF(caller, struct shard_server, searches.merge_caller);
+    struct shard_server *server = CONTAINER_OF(caller, struct shard_searches, merge_caller)->server;
     struct query *query = CONTAINER_OF(request->search_parts, struct query, parts);
     const int status = result->reply.status;
-    server->searches.merge_count--;
+    server->searches->merge_count--;
     if (status == KV_ERR_CONDITION || retry_is_safe(status)) {
         retry_all(server, query, "this server is catching up with its shard");
         node_wake(server->host.node);
@@ -451,7 +451,7 @@ static void on_merged(struct caller *caller, const struct request *request,
 static void merge(struct shard_server *server, struct query *query)
 {
     const struct caller *client = query->request.caller;
-    if (server->searches.merge_count == MERGES_MAX) {
+    if (server->searches->merge_count == MERGES_MAX) {
         return;
     }
     if (client->takes_replies != NULL && !client->takes_replies(client)) {
@@ -462,7 +462,7 @@ static void merge(struct shard_server *server, struct query *query)
     }
     set_step(query, SEARCH_MERGE, slice_of(NULL, 0));
     const struct request request = {
-        .caller = &server->searches.merge_caller,
+        .caller = &server->searches->merge_caller,
         .started_us = io_now_us(server->host.io),
         .search_parts = &query->parts,
         .size = (uint32_t)query->command.size,
@@ -471,7 +471,7 @@ static void merge(struct shard_server *server, struct query *query)
         .has_large_reply = query->request.has_large_reply,
     };
     query->phase = QUERY_MERGING;
-    server->searches.merge_count++;
+    server->searches->merge_count++;
     request_accept(&request);
     submit_anywhere(request, buf_slice(&query->command));
 }
@@ -508,8 +508,8 @@ static void free_query(struct query *query)
 
 void queries_step(struct shard_server *server)
 {
-    struct list *queries = &server->searches.queries;
-    if (server->searches.collected_size + server->searches.unsent_size > HELD_SIZE_FREE) {
+    struct list *queries = &server->searches->queries;
+    if (server->searches->collected_size + server->searches->unsent_size > HELD_SIZE_FREE) {
         view_note_large_request(server->host.node);
     }
     for (struct list *at = queries->next; at != queries;) {
@@ -524,8 +524,7 @@ void queries_step(struct shard_server *server)
     }
 }
 
-void shards_submit_search(struct shards *shards, const struct request *request,
-                          struct slice command)
+void queries_submit(struct shards *shards, const struct request *request, struct slice command)
 {
     struct shard_server *server = server_of(shards);
     if (shards->obstacle != NULL) {
@@ -539,7 +538,7 @@ void shards_submit_search(struct shards *shards, const struct request *request,
     query->is_deletion = decoded.operation == OPERATION_CALL;
     buf_append_slice(&query->original, command);
     list_init(&query->at);
-    list_push(&server->searches.queries, &query->at);
+    list_push(&server->searches->queries, &query->at);
     begin_attempt(server, query);
     const int err = check_command(query);
     if (err != 0) {
@@ -553,8 +552,8 @@ void shards_submit_search(struct shards *shards, const struct request *request,
 /* The node has stopped its reads before, which has ended all merges. */
 void queries_stop(struct shard_server *server)
 {
-    CHECK(server->searches.merge_count == 0);
-    for (struct list *at; (at = list_pop(&server->searches.queries)) != NULL;) {
+    CHECK(server->searches->merge_count == 0);
+    for (struct list *at; (at = list_pop(&server->searches->queries)) != NULL;) {
         struct query *query = CONTAINER_OF(at, struct query, at);
         if (query->phase != QUERY_ENDED) {
             finish(server, query, &(struct result){.reply.status = KV_ERR_STOPPED});
@@ -565,8 +564,8 @@ void queries_stop(struct shard_server *server)
 
 void queries_init(struct shard_server *server)
 {
-    list_init(&server->searches.queries);
-    caller_init(&server->searches.merge_caller, server->host.node, on_merged);
-    server->searches.merge_caller.has_many_clients = true;
-    server->searches.merge_caller.needs_no_login = true;
+    list_init(&server->searches->queries);
+    caller_init(&server->searches->merge_caller, server->host.node, on_merged);
+    server->searches->merge_caller.has_many_clients = true;
+    server->searches->merge_caller.needs_no_login = true;
 }

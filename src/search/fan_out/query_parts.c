@@ -9,7 +9,7 @@
  *
  * The part of a deletion (drops.c) is a write instead, which is safe to repeat.
  */
-#include "shards/internal.h"
+#include "search/fan_out/fan_out.h"
 
 #include "base/amounts.h"
 #include "base/memory.h"
@@ -34,7 +34,7 @@ struct query_part {
 
 static void free_part(struct shard_server *server, struct query_part *part)
 {
-    server->searches.unsent_size -= part->phase == PART_SENDING ? part->bytes.size : 0;
+    server->searches->unsent_size -= part->phase == PART_SENDING ? part->bytes.size : 0;
     list_remove(&part->at);
     buf_done(&part->bytes);
     free(part);
@@ -67,7 +67,7 @@ static void fail_part(struct shard_server *server, struct query_part *part, int 
 
 static struct query_part *find_executing(const struct shard_server *server, uint64_t number)
 {
-    const struct list *parts = &server->searches.parts;
+    const struct list *parts = &server->searches->parts;
     for (struct list *at = parts->next; at != parts; at = at->next) {
         if (CONTAINER_OF(at, struct query_part, at)->number == number) {
             return CONTAINER_OF(at, struct query_part, at);
@@ -78,7 +78,7 @@ static struct query_part *find_executing(const struct shard_server *server, uint
 
 static void keep_result(struct shard_server *server, struct query_part *part, struct slice data)
 {
-    struct shard_searches *searches = &server->searches;
+    struct shard_searches *searches = server->searches;
     if (!queries_have_memory(server, searches->unsent_size, data.size)) {
         fail_part(server, part, KV_ERR_BUSY, "it has no memory for the result");
         return;
@@ -92,7 +92,7 @@ static void keep_result(struct shard_server *server, struct query_part *part, st
 static void on_executed(struct caller *caller, const struct request *request,
                         const struct result *result)
 {
-    struct shard_server *server = CONTAINER_OF(caller, struct shard_server, searches.part_caller);
+    struct shard_server *server = CONTAINER_OF(caller, struct shard_searches, part_caller)->server;
     struct query_part *part = find_executing(server, request->id);
     const struct reply *reply = &result->reply;
     if (part == NULL) {
@@ -124,7 +124,7 @@ static void execute(struct shard_server *server, struct query_part *part)
     const bool deletes = command_is_deletion_step(&command);
     const struct slice user = deletes ? deletion_of(command.arguments).user : slice_of(NULL, 0);
     const struct request request = {
-        .caller = &server->searches.part_caller,
+        .caller = &server->searches->part_caller,
         .id = part->number,
         .user = user.size == 0 ? 0 : submit_user(server->host.node, user),
         .started_us = io_now_us(server->host.io),
@@ -149,13 +149,13 @@ static void execute(struct shard_server *server, struct query_part *part)
 static void begin(struct shard_server *server, uint64_t link, const struct shard_query *query)
 {
     struct query_part *part = memory_new(1, sizeof *part);
-    part->number = ++server->searches.part_count;
+    part->number = ++server->searches->part_count;
     part->link = link;
     part->tag = query->tag;
     retry_begin(&part->retry, server->host.node);
     buf_append_slice(&part->bytes, query->command);
     list_init(&part->at);
-    list_push(&server->searches.parts, &part->at);
+    list_push(&server->searches->parts, &part->at);
     execute(server, part);
 }
 
@@ -166,7 +166,7 @@ void query_parts_begin_own(struct shard_server *server, const struct shard_query
 
 static void cancel(struct shard_server *server, uint64_t link, uint64_t tag)
 {
-    const struct list *parts = &server->searches.parts;
+    const struct list *parts = &server->searches->parts;
     for (struct list *at = parts->next; at != parts; at = at->next) {
         struct query_part *part = CONTAINER_OF(at, struct query_part, at);
         if (part->link == link && part->tag == tag) {
@@ -228,7 +228,7 @@ static bool send_chunk(struct shard_server *server, struct query_part *part, str
 
 void query_parts_step(struct shard_server *server)
 {
-    struct list *parts = &server->searches.parts;
+    struct list *parts = &server->searches->parts;
     for (struct list *at = parts->next; at != parts;) {
         struct query_part *part = CONTAINER_OF(at, struct query_part, at);
         at = at->next;
@@ -236,7 +236,7 @@ void query_parts_step(struct shard_server *server)
             execute(server, part);
         }
     }
-    for (bool has_sent = true; has_sent && server->searches.unsent_size > 0;) {
+    for (bool has_sent = true; has_sent && server->searches->unsent_size > 0;) {
         struct list served;
         list_init(&served);
         has_sent = false;
@@ -252,15 +252,15 @@ void query_parts_step(struct shard_server *server)
 
 void query_parts_stop(struct shard_server *server)
 {
-    for (struct list *at; (at = list_pop(&server->searches.parts)) != NULL;) {
+    for (struct list *at; (at = list_pop(&server->searches->parts)) != NULL;) {
         fail_part(server, CONTAINER_OF(at, struct query_part, at), KV_ERR_STOPPED, NULL);
     }
 }
 
 void query_parts_init(struct shard_server *server)
 {
-    list_init(&server->searches.parts);
-    caller_init(&server->searches.part_caller, server->host.node, on_executed);
-    server->searches.part_caller.has_many_clients = true;
-    server->searches.part_caller.needs_no_login = true; /* The command has the user's key rules. */
+    list_init(&server->searches->parts);
+    caller_init(&server->searches->part_caller, server->host.node, on_executed);
+    server->searches->part_caller.has_many_clients = true;
+    server->searches->part_caller.needs_no_login = true; /* The command has the user's key rules. */
 }

@@ -1,20 +1,18 @@
 /* Searches across shards. queries.c coordinates those of this server's clients, and query_parts.c
  * executes this shard's part of any server's search. drops.c deletes the documents of an index. */
-#ifndef SEARCH_FAN_OUT_SEARCH_H
-#define SEARCH_FAN_OUT_SEARCH_H
+#ifndef SEARCH_FAN_OUT_FAN_OUT_H
+#define SEARCH_FAN_OUT_FAN_OUT_H
 
-#include "base/list.h"
-#include "cluster/interface/submit.h"
+#include "shards/internal.h"
 #include "wire/peer_frames/shards.h"
-
-struct link;
-struct shard_server;
 
 /* A link gets no further message of a search while it has this many bytes to send, so that its
  * heartbeats never wait long. */
 enum { SEARCH_WINDOW_SIZE = LIMIT(256 * 1024, 2048) };
 
 struct shard_searches {
+    struct shard_server *server;
+
     struct list queries;
     struct caller merge_caller;
     uint64_t tag_count;    /* used so far */
@@ -31,7 +29,14 @@ struct shard_searches {
     uint64_t drop_count; /* created so far */
 };
 
+/* Adds searches to the shards, and removes them. */
+void fan_out_init(struct shards *shards);
+void fan_out_done(struct shards *shards);
+
 /* ---- queries.c ---- */
+
+/* As submit_anywhere, for a client's search that needs all shards: command_searches_all_shards. */
+void queries_submit(struct shards *shards, const struct request *request, struct slice command);
 
 void queries_init(struct shard_server *server);
 void queries_step(struct shard_server *server);
