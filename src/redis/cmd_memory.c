@@ -3,7 +3,6 @@
 #include "io/process.h"
 #include "redis/execute.h"
 #include "redis/info.h"
-#include "search/indexer/index_status.h"
 #include "server/connections/front.h"
 
 #include <malloc.h>
@@ -14,7 +13,7 @@ static void cmd_memory_stats(const struct handler_call *call)
     const uint64_t keys = kv_key_count(view_keys(call->front->node));
     struct memory_use use;
     memory_use(call->front, &use);
-    const uint64_t indexes = view_index_memory(call->front->node);
+    const uint64_t indexes = memory_of_indexes(call->front->memory);
     resp_map(writer, indexes > 0 ? 7 : 6);
     resp_field_integer(writer, "peak.allocated", (int64_t)use.peak);
     resp_field_integer(writer, "total.allocated", (int64_t)use.used);

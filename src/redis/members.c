@@ -5,8 +5,7 @@
 
 #include "redis/state/handlers.h"
 #include "server/connections/front.h"
-#include "shards/shards.h"
-#include "shards/slot_check.h"
+#include "server/route.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -62,6 +61,14 @@ bool members_leader_address(const struct front *front, char ret_address[ADDRESS_
 bool members_is_master(const struct front *front)
 {
     return view_is_leader(front->node) || front->options->redis_role == KVAPP_REDIS_MASTER;
+}
+
+enum slot_check_mode slot_check_mode(const struct front *front)
+{
+    const struct kv *kv = view_keys(front->node);
+    return kv == NULL || front->shards->is_sharded
+               ? SLOT_CHECK_OFF
+               : (enum slot_check_mode)kv_setting(kv, SETTING_CHECK_SLOTS)->number;
 }
 
 enum kvapp_redis_mode members_mode(const struct front *front)

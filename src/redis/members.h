@@ -36,6 +36,10 @@ bool members_leader_address(const struct front *front, char ret_address[ADDRESS_
 /* Whether this server reports itself as a master: it is the leader, or --redis-role is master. */
 bool members_is_master(const struct front *front);
 
+/* Returns the setting check-slots, or SLOT_CHECK_OFF if the cluster has shards or the keys are not
+ * loaded. */
+enum slot_check_mode slot_check_mode(const struct front *front);
+
 /* Returns the option --redis-mode. Shards always use the mode "cluster". */
 enum kvapp_redis_mode members_mode(const struct front *front);
 

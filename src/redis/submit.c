@@ -18,7 +18,7 @@
 #include "redis/large_requests/large.h"
 #include "server/connections/activity.h"
 #include "server/connections/front.h"
-#include "shards/shards.h"
+#include "server/route.h"
 #include "store/commands/call.h"
 #include "store/commands/check.h"
 #include "store/executor/continuation.h"

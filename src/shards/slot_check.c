@@ -8,14 +8,6 @@
 #include "store/encoding/command_iterator.h"
 #include "store/slots/scope.h"
 
-enum slot_check_mode slot_check_mode(const struct front *front)
-{
-    const struct kv *kv = view_keys(front->node);
-    return kv == NULL || front->shards->is_sharded
-               ? SLOT_CHECK_OFF
-               : (enum slot_check_mode)kv_setting(kv, SETTING_CHECK_SLOTS)->number;
-}
-
 void slot_check_step(struct front *front)
 {
     /* A server that installs a snapshot has no keys for a while, but must keep its findings. */

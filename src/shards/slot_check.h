@@ -10,7 +10,7 @@
 #ifndef SHARDS_SLOT_CHECK_H
 #define SHARDS_SLOT_CHECK_H
 
-#include "cluster/interface/view.h"
+#include "redis/members.h"
 #include "redis/state/slot_problems.h"
 
 struct client_connection;
@@ -46,9 +46,6 @@ struct slot_check {
     struct buf askers;
     uint64_t reset_ms; /* the cluster time of the last KV.SLOTCHECK RESET */
 };
-
-/* Returns the setting, or SLOT_CHECK_OFF if the cluster has shards or the keys are not loaded. */
-enum slot_check_mode slot_check_mode(const struct front *front);
 
 /* Follows the setting. Call it once a turn. */
 void slot_check_step(struct front *front);

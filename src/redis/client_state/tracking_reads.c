@@ -4,7 +4,7 @@
 
 #include "redis/execute.h"
 #include "server/connections/front.h"
-#include "shards/shards.h"
+#include "server/route.h"
 
 enum { ANY_REVISION = 1 /* A copy may lack the writes of any entry. */ };
 

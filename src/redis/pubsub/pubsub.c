@@ -2,7 +2,7 @@
 
 #include "redis/connection.h"
 #include "server/connections/front.h"
-#include "shards/shards.h"
+#include "server/route.h"
 
 /* Messages handed to clients in one turn, so that other clients do not wait for long. */
 enum { WORK_MAX = 20 * 1000 };

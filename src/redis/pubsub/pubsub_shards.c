@@ -3,7 +3,7 @@
 #include "base/amounts.h"
 #include "redis/connection.h"
 #include "redis/state/message_limit.h"
-#include "shards/shards.h"
+#include "server/route.h"
 #include "wire/native_frames/frame_reader.h"
 
 enum {

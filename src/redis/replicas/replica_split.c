@@ -9,7 +9,7 @@
  */
 #include "redis/replicas/replica.h"
 
-#include "shards/shards.h"
+#include "server/route.h"
 
 #include <stdio.h>
 #include <stdlib.h>

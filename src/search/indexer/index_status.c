@@ -68,11 +68,6 @@ struct search_view view_search(const struct kvapp_node *node)
     return all;
 }
 
-uint64_t view_index_memory(const struct kvapp_node *node)
-{
-    return memory_of_indexes(&node->memory);
-}
-
 void index_text_put(struct slice bytes, size_t size_max, struct buf *out)
 {
     const size_t end = out->size + size_max;

@@ -53,9 +53,6 @@ struct search_view {
 
 struct search_view view_search(const struct kvapp_node *node);
 
-/* Returns the memory of all indexes, including dropped ones that are still being freed. */
-uint64_t view_index_memory(const struct kvapp_node *node);
-
 /* Appends a name, a key or a reason for a health finding: escaped, and cut after `size_max` bytes
  * of output. */
 void index_text_put(struct slice bytes, size_t size_max, struct buf *out);
