@@ -23,7 +23,6 @@
 #include "redis/pubsub/large_publish.h"
 #include "redis/request_job.h"
 #include "server/connections/front.h"
-#include "server/feature.h"
 #include "wire/native_frames/frame_reader.h"
 
 #include <stdlib.h>
@@ -505,10 +504,8 @@ void redis_server_init(struct kvapp_node *node)
     list_init(&server->ready);
     list_init(&server->clogged);
     list_init(&server->absent_keys.owners);
-    features_index_commands(&server->index);
     hooks_list(server->hook_sets);
     front->redis = server;
-    login_init(front, &server->index);
     HOOKS_CALL(front, init, front)
     port_add_protocol(front->clients, &redis_protocol);
     observe_entries(node, &keyspace_events_observer);
@@ -523,7 +520,6 @@ void redis_server_done(struct kvapp_node *node)
     struct front *front = front_of(node);
     struct redis_server *server = front->redis;
     HOOKS_CALL(front, done, front)
-    login_done(front);
     hash_table_done(&server->absent_keys.table);
     buf_done(&server->prepared);
     buf_done(&server->prepared_words);

@@ -193,7 +193,6 @@ struct redis_server {
     uint64_t gather_ms;    /* the first deadline in gather.c; 0: there is none */
     struct list ready;     /* struct redis_connection, with received bytes to process */
     struct list clogged;   /* the same, but their clients must first read replies */
-    struct redis_index index;
     const struct redis_hooks *hook_sets[HOOK_SETS_MAX + 1]; /* see hooks_list */
     struct redis_scripting *scripting;                      /* NULL: the server has no scripts */
     struct buf text;    /* scratch space: a reply that needs nothing from the store */
@@ -233,7 +232,10 @@ struct redis_server {
 
 extern const struct protocol redis_protocol;
 
-const struct redis_index *redis_index_of(const struct front *front);
+static inline const struct redis_index *redis_index_of(const struct front *front)
+{
+    return front->users->index;
+}
 
 /* The database of the request that is being translated. */
 static inline uint8_t redis_database(const struct redis_connection *redis)

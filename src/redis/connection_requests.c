@@ -388,7 +388,7 @@ static bool take_request(struct client_connection *connection, const struct resp
                                        .is_redis_8 = view_is_redis_8(connection->front->node)};
     const struct command_row *row = redis->request.form.row;
     if (row == NULL || !redis_names(row, request->arguments[0])) {
-        row = redis_find(&server->index, request);
+        row = redis_find(redis_index_of(connection->front), request);
     }
     if (row == NULL && is_http(request->arguments[0])) {
         redis->is_ending = true;

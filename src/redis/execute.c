@@ -25,11 +25,6 @@ const struct command_rows *const redis_front_rows[] = {
     &redis_command_rows, &redis_container_rows,   &redis_refused_rows,      NULL,
 };
 
-const struct redis_index *redis_index_of(const struct front *front)
-{
-    return &front->redis->index;
-}
-
 void redis_execute(struct client_connection *connection, const struct command_row *row,
                    const struct resp_request *request, const struct resp_writer *writer)
 {

@@ -297,6 +297,7 @@ static void init_rooms(struct kvapp_node *node)
         node->front->busy_us = io_busy_us;
         limit_clients(node);
     }
+    login_init(node->front);
     features_init(node);
     node->shared.checked_users = &node->front->users->accounts.digest;
 }
@@ -307,6 +308,7 @@ static void free_parts(struct kvapp_node *node)
     log_done(node->log);
     if (node->peers != NULL) {
         features_done(node);
+        login_done(node->front);
         front_free(node->front);
         peers_free(node->peers);
     }

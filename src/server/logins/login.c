@@ -8,6 +8,7 @@
 #include "server/feature.h"
 #include "server/logins/current_rules.h"
 #include "store/commands/call.h"
+#include "store/commands/command_table.h"
 #include "store/records/users.h"
 
 #include <stdio.h>
@@ -372,13 +373,14 @@ static void discover(struct front *front)
     }
 }
 
-void login_init(struct front *front, const struct redis_index *index)
+void login_init(struct front *front)
 {
     struct users *users = memory_new(1, sizeof *users);
     front->users = users;
-    users->index = index;
+    users->index = memory_new(1, sizeof *users->index);
+    features_index_commands(users->index);
     users->was_protected = front->options->protected_mode;
-    accounts_init(&users->accounts, index);
+    accounts_init(&users->accounts, users->index);
     caller_init(&users->discovery.caller, front->node, on_discovered);
     users->discovery.caller.is_maintenance = true;
     caller_init(&users->discovery.leader_caller, front->node, on_leader_users);
@@ -394,6 +396,7 @@ void login_done(struct front *front)
     current_rules_done(front);
     accounts_done(&front->users->accounts);
     acl_log_clear(&front->users->acl_log);
+    free(front->users->index);
     free(front->users);
 }
 

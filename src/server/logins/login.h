@@ -34,7 +34,7 @@ struct user_discovery {
 
 /* front->users */
 struct users {
-    const struct redis_index *index; /* the commands that rules name */
+    struct redis_index *index; /* all commands, which rules name */
     struct accounts accounts;
     struct user_discovery discovery;
     struct current_rules current;
@@ -71,7 +71,7 @@ void login_disconnect(struct front *front, struct slice name);
 const struct accounts *login_present_accounts(struct front *front);
 
 /* Call these when the server starts and stops. */
-void login_init(struct front *front, const struct redis_index *index);
+void login_init(struct front *front);
 void login_done(struct front *front);
 
 /* Whether the users are at least as new as those that this server had before it restarted. Until
