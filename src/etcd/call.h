@@ -14,6 +14,28 @@
 
 #include "base/bytes.h"
 
+/* The status codes of gRPC, with which every call ends. */
+enum call_status {
+    CALL_OK,
+    CALL_CANCELED,
+    CALL_UNKNOWN,
+    CALL_INVALID_ARGUMENT,
+    CALL_DEADLINE_EXCEEDED,
+    CALL_NOT_FOUND,
+    CALL_ALREADY_EXISTS,
+    CALL_PERMISSION_DENIED,
+    CALL_RESOURCE_EXHAUSTED,
+    CALL_FAILED_PRECONDITION,
+    CALL_ABORTED,
+    CALL_OUT_OF_RANGE,
+    CALL_UNIMPLEMENTED,
+    CALL_INTERNAL,
+    CALL_UNAVAILABLE,
+    CALL_DATA_LOSS,
+    CALL_UNAUTHENTICATED,
+    CALL_STATUSES,
+};
+
 struct client_connection;
 struct etcd_call;
 struct front;

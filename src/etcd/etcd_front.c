@@ -2,10 +2,11 @@
 
 #include "base/memory.h"
 #include "cluster/interface/observe.h"
-#include "etcd/auth/token_expiry.h"
-#include "etcd/auth/users.h"
+#include "etcd/auth/token.h"
 #include "etcd/gateway/gateway.h"
 #include "etcd/http2/http2.h"
+#include "etcd/maintenance/cluster.h"
+#include "etcd/rights.h"
 #include "etcd/services.h"
 #include "etcd/state/auth.h"
 #include "server/connections/front.h"
@@ -139,4 +140,37 @@ bool etcd_auth_has_user(const struct map *map, struct slice name)
     struct slice user;
     return name.size > 0 && name.size <= AUTH_NAME_SIZE_MAX &&
            auth_find(auth_items(map), AUTH_USER, name, &user);
+}
+
+/* ---- the services ---- */
+
+static const struct etcd_service *const all_services[] = {
+    &etcd_kv_service,
+    &etcd_lease_service,
+    &etcd_watch_service,
+    &etcd_lock_service,
+    &etcd_election_service,
+    &etcd_auth_service,
+    &etcd_cluster_service,
+    &etcd_maintenance_service,
+    &etcd_snapshot_service,
+    &etcd_health_service,
+    NULL,
+};
+
+struct etcd_services *etcd_services_of(const struct front *front)
+{
+    return front->etcd->services;
+}
+
+const struct etcd_method *etcd_method_named(struct slice path)
+{
+    for (const struct etcd_service *const *service = all_services; *service != NULL; service++) {
+        for (size_t i = 0; i < (*service)->count; i++) {
+            if (slice_equal(path, slice_of_string((*service)->methods[i].path))) {
+                return &(*service)->methods[i];
+            }
+        }
+    }
+    return NULL;
 }

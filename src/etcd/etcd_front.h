@@ -4,7 +4,7 @@
 
 #include "etcd/call_stats.h"
 #include "etcd/leader/duties.h"
-#include "etcd/maintenance/client_urls.h"
+#include "etcd/maintenance/cluster.h"
 #include "etcd/transport.h"
 #include "store/tree/items.h"
 
@@ -20,7 +20,7 @@ struct etcd_front {
     struct call_stats stats;
     struct etcd_ports ports;
     struct etcd_duties duties;
-    struct items users;            /* see auth/users.h */
+    struct items users;            /* see etcd_users */
     struct token_uses *token_uses; /* NULL until a token is used */
     size_t snapshots;              /* calls of Snapshot that are not freed */
     size_t unsent;                 /* bytes that wait in all streams of HTTP/2 */

@@ -5,12 +5,11 @@
  * needs the compressed size, so such a response is buffered first. Compression is optional for each
  * message, so messages that are too large to buffer are sent uncompressed.
  */
-#include "etcd/grpc.h"
+#include "etcd/http2/http2.h"
 
 #include "base/memory.h"
 #include "etcd/etcd_front.h"
 #include "etcd/grpc/grpc.h"
-#include "etcd/http2/headers.h"
 #include "etcd/http2/stream.h"
 #include "etcd/services.h"
 #include "etcd/state/errors.h"

@@ -2,8 +2,8 @@
 
 #include "base/protobuf.h"
 #include "etcd/auth/token.h"
-#include "etcd/auth/token_expiry.h"
-#include "etcd/auth/users.h"
+#include "etcd/etcd_front.h"
+#include "etcd/state/auth.h"
 #include "io/tls.h"
 #include "server/connections/front.h"
 #include "server/logins/acl_rights.h"
@@ -19,6 +19,24 @@ bool etcd_rights_are_open(struct front *front)
     const struct acl_rights rights = acl_rights_of(front, slice_of_string(user_default_name));
     return rights.is_open && rights.may_manage_etcd && rights.may_administer &&
            auth_facts(etcd_users(front)).enabled == 0;
+}
+
+void etcd_users_done(struct front *front)
+{
+    elements_release(front->etcd->users.elements.root);
+}
+
+const struct items *etcd_users(struct front *front)
+{
+    struct items *users = &front->etcd->users;
+    const struct map *map = view_map(front->node);
+    /* A loaded snapshot may have the same users in another tree. The old tree is then freed. */
+    if (map != NULL && auth_items(map)->elements.root != users->elements.root) {
+        etcd_users_done(front);
+        *users = *auth_items(map);
+        elements_share(users->elements.root);
+    }
+    return users;
 }
 
 static bool is_denied(struct front *front, bool is_remote, struct slice name)

@@ -15,6 +15,7 @@
 
 #include "etcd/call.h"
 #include "etcd/state/auth.h"
+#include "store/tree/items.h"
 
 /* Contains pointers into itself and into the state, so do not copy it or keep it. */
 struct etcd_client {
@@ -67,5 +68,12 @@ enum etcd_error etcd_rights_since(struct front *front, uint64_t version);
 /* Whether a serializable read may use this server's state. A server that has just started must
  * first learn the current users, unless there is no leader. Any server needs current rules. */
 bool etcd_rights_allow_stale(struct front *front);
+
+/* Returns a frozen copy of etcd's users (etcd/state/auth.h), so that permissions can be checked in
+ * every turn, even while an entry is suspended or a snapshot is being loaded. They are valid until
+ * the next entry is applied. */
+const struct items *etcd_users(struct front *front);
+
+void etcd_users_done(struct front *front);
 
 #endif

@@ -1,12 +1,51 @@
-/* The names that dashboards and alerts for etcd look for: server/metrics/table.c explains the rows.
- */
+/* The console's etcd panel, and the metrics that dashboards and alerts for etcd look for.
+ * server/metrics/table.c explains the rows. */
 #include "server/metrics/statistics.h"
 #include "base/amounts.h"
+#include "base/json.h"
 #include "etcd/etcd_front.h"
 #include "etcd/maintenance/cluster.h"
 #include "etcd/state/keyspace.h"
+#include "etcd/watch/stream.h"
 #include "server/connections/front.h"
 #include "server/metrics/series.h"
+
+static uint64_t count_watchers(const struct front *front)
+{
+    const struct list *streams = &front->etcd->services->watches.streams;
+    uint64_t count = 0;
+    for (struct list *at = streams->next; at != streams; at = at->next) {
+        count += CONTAINER_OF(at, struct watch_stream, link)->by_id.count;
+    }
+    return count;
+}
+
+/* Returns 0 if nothing was compacted. */
+static uint64_t compacted_revision(const struct map *map)
+{
+    return etcd_compacted(map) < 0 ? 0 : (uint64_t)etcd_compacted(map);
+}
+
+void etcd_put_panels(struct front *front, struct buf *out)
+{
+    const struct map *map = view_map(front->node);
+    if (map == NULL) {
+        return;
+    }
+    const uint64_t leases = etcd_leases_count(map);
+    const uint64_t watchers = count_watchers(front);
+    if (etcd_revision(map) <= 1 && leases + watchers == 0) {
+        json_put_null(out, "etcd");
+        return;
+    }
+    json_begin_object(out, "etcd");
+    json_put_number(out, "keys", etcd_sizes(map).keys);
+    json_put_number(out, "revision", (uint64_t)etcd_revision(map));
+    json_put_number(out, "compacted_revision", compacted_revision(map));
+    json_put_number(out, "leases", leases);
+    json_put_number(out, "watchers", watchers);
+    buf_put_u8(out, '}');
+}
 
 static void etcd_server_rows(struct front *front, struct renderer *renderer)
 {
@@ -69,12 +108,12 @@ static void etcd_state_rows(struct front *front, struct renderer *renderer)
          .value = etcd_sizes(map).keys},
         {"etcd_revision", "etcd_debugging_mvcc_current_revision", GAUGE,
          "The current revision of the etcd keyspace.", .value = (uint64_t)etcd_revision(map)},
-        {"etcd_compacted_revision", "etcd_debugging_mvcc_compact_revision", GAUGE,
-         "The revision of the last compaction.", .value = etcd_compacted_revision(map)},
+        {"compacted_revision", "etcd_debugging_mvcc_compact_revision", GAUGE,
+         "The revision of the last compaction.", .value = compacted_revision(map)},
         {"etcd_leases", "kvapp_etcd_leases", GAUGE, "Leases in the etcd keyspace.",
          .value = etcd_leases_count(map)},
         {"etcd_watchers", "etcd_debugging_mvcc_watcher_total", UNTYPED,
-         "Open watches on this server.", .value = etcd_count_watchers(front)},
+         "Open watches on this server.", .value = count_watchers(front)},
     };
     RENDER(renderer, rows);
 }

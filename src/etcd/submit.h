@@ -9,7 +9,6 @@
 #include "cluster/requests/request.h"
 #include "etcd/call.h"
 #include "etcd/state/calls.h"
-#include "etcd/status.h"
 
 struct etcd_client;
 

@@ -9,7 +9,6 @@
 #include "base/list.h"
 #include "etcd/call.h"
 #include "etcd/state/errors.h"
-#include "etcd/status.h"
 
 /* The operations that a call performs on its stream. */
 struct transport {

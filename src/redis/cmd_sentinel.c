@@ -61,7 +61,7 @@ static void put_members(struct front *front, const struct member_address *member
     }
 }
 
-/* Whether the client must hear of this server alone in a list: sentinel_role.h. */
+/* Whether the client must hear of this server alone in a list: sentinel.h. */
 static bool lists_itself(struct client_connection *connection, enum told_role role,
                          struct member_address *ret_member)
 {

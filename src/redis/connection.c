@@ -11,9 +11,8 @@
  * path. If a batch has a write, its reads are in the log entry, too. If it has scripts, or
  * transactions mixed with other requests, the leader runs it and logs what it has changed.
  *
- * connection_requests.c fills the batch, gather.c waits for the rest of a long pipeline, submit.c
- * sends the batch, and replies.c writes the replies. Each separate concern, such as logins or
- * subscriptions, is a set of hooks (hooks.h).
+ * connection_requests.c fills the batch, submit.c sends it, and replies.c writes the replies. Each
+ * separate concern, such as logins or subscriptions, is a set of hooks (hooks.h).
  */
 #include "redis/connection.h"
 

@@ -111,7 +111,7 @@ struct redis_connection {
     struct list waiting;           /* in redis_server.waiting, if the wait has `is_over` */
     uint64_t waiting_since_ms;
     uint64_t deadline_ms; /* of the wait, if it has one */
-    size_t gather_size;   /* undecoded bytes when it began to wait for more: gather.c */
+    size_t gather_size;   /* undecoded bytes when it began to wait for more: redis_gather */
 
     /* The newest request, and its bytes while it is being processed. The batch then copies both. */
     struct redis_request request;
@@ -153,7 +153,7 @@ struct redis_connection {
     struct replica *replica;          /* NULL: it has sent no REPLCONF, PSYNC or SYNC */
     uint64_t behind_since_ms;         /* for output_limit_is_broken */
     uint64_t request_count;           /* in total, for CLIENT LIST */
-    bool sees_sentinel;     /* ROLE has told the client that this is a sentinel: sentinel_role.c. */
+    bool sees_sentinel;     /* ROLE has told the client that this is a sentinel: sentinel.c. */
     bool may_span_slots;    /* KV.SPANSLOTS: shards/redis_cluster/routing.c */
     uint16_t slot_problems; /* of the newest request: shards/redis_cluster/slot_report.h */
     uint32_t slot_period;   /* of struct slot_check, in which it has last used a slot */
@@ -190,7 +190,7 @@ enum { LOCAL_BYTES_PER_TURN = LIMIT(256 * 1024, 1024) };
 struct redis_server {
     struct list waiting;   /* struct redis_connection, the longest wait first */
     uint64_t check_all_ms; /* when to check the long waits again */
-    uint64_t gather_ms;    /* the first deadline in gather.c; 0: there is none */
+    uint64_t gather_ms;    /* the first deadline of redis_gather; 0: there is none */
     struct list ready;     /* struct redis_connection, with received bytes to process */
     struct list clogged;   /* the same, but their clients must first read replies */
     const struct redis_hooks *hook_sets[HOOK_SETS_MAX + 1]; /* see hooks_list */
@@ -334,13 +334,11 @@ void redis_untranslate(struct redis_connection *redis, struct pipeline_batch *ba
  * including that request. */
 bool redis_batch_has_room(const struct redis_connection *redis, size_t commands_size);
 
-/* ---- gather.c ---- */
+/* ---- submit.c ---- */
 
 /* The batch has taken all complete requests and has room for more. If it is long, the connection
  * waits briefly for the rest of the pipeline. `partial_size`: bytes of the next request so far. */
 void redis_gather(struct client_connection *connection, size_t partial_size);
-
-/* ---- submit.c ---- */
 
 /* Sends the batch to the store, or replies directly if it does not need the store. */
 void redis_submit(struct client_connection *connection);

@@ -11,6 +11,8 @@
 #include "redis/connection.h"
 #include "redis/state/secrets.h"
 
+#include <stdint.h>
+
 /* What a redis_function gets. It is valid until the function returns. */
 struct handler_call {
     struct client_connection *connection;
@@ -112,6 +114,15 @@ extern const char client_unblocked_text[]; /* the error of CLIENT UNBLOCK with E
  * characters. */
 bool client_set_name(struct redis_connection *redis, struct slice name,
                      const struct resp_writer *writer);
+
+/* ---- redis/client_state/monitor.c: the commands of scripts, on the leader ---- */
+
+/* Keeps the line for a command until its script has ended. */
+void monitor_script_called(struct front *front, uint8_t database,
+                           const struct resp_request *request);
+
+/* Shows the kept lines if the run counts, and otherwise drops them. */
+void monitor_script_ended(struct front *front, bool counts);
 
 /* ---- redis/administration/cmd_admin.c ---- */
 

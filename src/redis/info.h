@@ -11,7 +11,7 @@ struct front;
 void info_write(struct front *front, const struct resp_request *request,
                 const struct resp_writer *writer);
 
-/* ---- info_lines.c: the `lines` of sections, whose names or number vary ---- */
+/* ---- the `lines` of sections, whose names or number vary ---- */
 
 void info_replication(struct front *front, struct buf *out);
 void info_commandstats(struct front *front, struct buf *out);

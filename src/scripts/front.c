@@ -7,8 +7,7 @@
 #include "scripts/state/functions.h"
 #include "scripts/state/library.h"
 #include "scripts/state/script.h"
-#include "scripts/state/script_header.h"
-#include "scripts/state/script_tracking.h"
+#include "scripts/state/script_reads.h"
 #include "server/metrics/statistics.h"
 
 #include <stdlib.h>

@@ -29,7 +29,6 @@ scripts_sources = files(
     'front.c',
     'runner/deferred_scripts.c',
     'runner/script_checks.c',
-    'runner/script_kill.c',
     'runner/script_logging.c',
     'runner/script_runner.c',
     'runner/script_services.c',
@@ -53,12 +52,10 @@ scripts_sources = files(
     'state/script.c',
     'state/script_cache.c',
     'state/script_calls.c',
-    'state/script_header.c',
     'state/script_reads.c',
     'state/script_slots.c',
     'state/script_state.c',
     'state/script_time.c',
-    'state/script_tracking.c',
     'state/script_transaction.c',
 )
 scripts_lib = static_library(

@@ -3,9 +3,8 @@
 #define SHARDS_FEATURE_H
 
 #include "server/feature.h"
-#include "shards/shard_health.h"
+#include "shards/overview.h"
 #include "shards/shards.h"
-#include "shards/shards_front.h"
 #include "shards/split/split.h"
 #include "store/feature.h"
 

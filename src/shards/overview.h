@@ -43,4 +43,10 @@ static inline bool shard_overview_has(const struct shard_overview *overview,
     return (overview->problems >> problem & 1) != 0;
 }
 
+struct health;
+
+/* The hook `check_health` of cluster/feature.h. Another shard's problem is reported here too, but
+ * never makes this server unready. */
+bool shard_health_check(const struct kvapp_node *node, struct health *health);
+
 #endif

@@ -9,6 +9,7 @@
 #include "cluster/config.h"
 #include "cluster/interface/submit.h"
 #include "cluster/tls.h"
+#include "server/feature.h"
 #include "server/route.h"
 #include "wire/peer_frames/shards.h"
 
@@ -88,5 +89,23 @@ bool shard_status_reaches(const struct shard_status *status, uint64_t id);
 /* Returns the buffer of this server's link to another shard, and that link's number. Returns NULL
  * if the link is down. */
 struct send_buffer *shards_send_buffer(struct shards *shards, unsigned shard, uint64_t *ret_link);
+
+/* ---- shards_front.c: the hooks of server/feature.h ---- */
+
+void shards_front_init(struct kvapp_node *node);
+void shards_front_done(struct kvapp_node *node);
+void shards_front_close(struct kvapp_node *node);
+bool shards_front_is_closed(const struct kvapp_node *node);
+
+void shards_front_step(struct kvapp_node *node);
+uint64_t shards_front_next_us(struct kvapp_node *node);
+bool shards_front_is_drained(const struct kvapp_node *node);
+void shards_front_stop(struct kvapp_node *node);
+void shards_front_flush(struct kvapp_node *node);
+
+bool shards_front_submit(struct client_connection *connection, const struct request *request,
+                         const struct command *command, struct slice bytes);
+
+extern statistics_rows_fn *const shards_statistics[SECTION_COUNT];
 
 #endif

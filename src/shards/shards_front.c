@@ -1,4 +1,4 @@
-#include "shards/shards_front.h"
+#include "shards/shards.h"
 
 #include "base/memory.h"
 #include "cluster/node.h"

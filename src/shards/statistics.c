@@ -4,7 +4,7 @@
  */
 #include "server/connections/front.h"
 #include "shards/overview.h"
-#include "shards/shards_front.h"
+#include "shards/shards.h"
 #include "shards/slot_check.h"
 
 #include <inttypes.h>

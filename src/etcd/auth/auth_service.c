@@ -5,7 +5,6 @@
 #include "base/protobuf.h"
 #include "base/secret.h"
 #include "etcd/auth/token.h"
-#include "etcd/auth/token_expiry.h"
 #include "etcd/rights.h"
 #include "etcd/services.h"
 #include "etcd/state/keyspace.h"

@@ -29,7 +29,27 @@ bool token_read_name(struct slice token, char room[AUTH_NAME_SIZE_MAX + 1], stru
 /* Returns the time that the token claims, or 0. */
 uint64_t token_read_time(struct slice token);
 
-/* Checks the signature. token_expiry.h checks the time. */
+/* Checks the signature. token_use checks the time. */
 bool token_is_valid(struct slice token, const struct token_claim *claim);
+
+/* ---- expiry ---- */
+
+/*
+ * A token expires when it has not been used for --etcd-token-ttl. As in etcd, each server only
+ * knows of the uses that it has seen itself. It remembers a limited number of tokens; for any other
+ * token, the login counts as the last use.
+ *
+ * Some clients never log in again, so using a token must renew it. Logging each use would turn
+ * reads into writes.
+ */
+
+struct front;
+struct token_uses; /* is released with free() */
+
+/* Returns the `issued_ms` for a new token. */
+uint64_t token_time_ms(struct front *front);
+
+/* Takes a token with a valid signature. Returns false if it has expired; otherwise renews it. */
+bool token_use(struct front *front, struct slice token, uint64_t issued_ms);
 
 #endif

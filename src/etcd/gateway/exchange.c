@@ -1,6 +1,6 @@
 #include "etcd/gateway/exchange.h"
 
-#include "etcd/gateway/pages.h"
+#include "etcd/gateway/gateway.h"
 #include "etcd/grpc/grpc.h"
 #include "etcd/services.h"
 #include "etcd/transport.h"

@@ -46,4 +46,16 @@ void exchange_take_end(struct exchange *exchange, struct slice rest);
 /* Returns the bytes that the response has allocated. */
 size_t exchange_memory(const struct exchange *exchange);
 
+/* ---- websocket.c ---- */
+
+struct websocket; /* is released with free() */
+
+/* Completes the handshake of an admitted request, makes the WebSocket the exchange's carrier, and
+ * begins the exchange. Returns NULL after a refusal, which the previous carrier has sent. */
+struct websocket *websocket_accept(struct exchange *exchange, const struct http_request *request);
+
+/* Reads frames from `unread`, and appends their payloads to `text`. Returns false once the client
+ * has closed the WebSocket or broken its protocol. */
+bool websocket_take(struct websocket *websocket, struct buf *unread, struct buf *text);
+
 #endif

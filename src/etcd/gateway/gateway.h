@@ -3,6 +3,8 @@
 #define ETCD_GATEWAY_GATEWAY_H
 
 #include "server/connections/connections.h"
+#include "server/http_port/http_pages.h"
+#include "wire/http/http_request.h"
 
 struct http2_headers;
 struct http2_streams;
@@ -16,5 +18,11 @@ void gateway_begin_stream(struct http2_streams *streams, int32_t id,
 
 /* Whether the path, which may have a query, is that of a health check. */
 bool gateway_is_probe(struct slice path);
+
+/* ---- pages.c ---- */
+
+/* Returns false, and writes nothing, if there is no page at the request's path. */
+bool gateway_page_write(const struct client_connection *connection,
+                        const struct http_request *request, struct http_page *ret_page);
 
 #endif

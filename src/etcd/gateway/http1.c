@@ -4,9 +4,9 @@
  * are accepted.
  */
 #include "base/memory.h"
+#include "etcd/gateway/exchange.h"
 #include "etcd/gateway/gateway.h"
-#include "etcd/gateway/websocket.h"
-#include "etcd/maintenance/ask_leader.h"
+#include "etcd/maintenance/cluster.h"
 #include "etcd/transport.h"
 #include "server/connections/front.h"
 #include "wire/http/http_server.h"

@@ -1,8 +1,8 @@
 /* Carries an exchange on an HTTP/2 stream. */
+#include "etcd/http2/http2.h"
 #include "base/memory.h"
 #include "etcd/gateway/exchange.h"
 #include "etcd/gateway/gateway.h"
-#include "etcd/http2/headers.h"
 #include "etcd/http2/stream.h"
 #include "etcd/submit.h"
 

@@ -1,7 +1,8 @@
-#include "etcd/gateway/pages.h"
+/* The pages of the etcd port: /version, /health, /livez, /readyz and /metrics. None needs a
+ * login. */
+#include "etcd/gateway/gateway.h"
 
 #include "cluster/interface/health.h"
-#include "etcd/gateway/gateway.h"
 #include "etcd/maintenance/cluster.h"
 #include "etcd/rights.h"
 #include "server/connections/front.h"

@@ -1,7 +1,7 @@
 #include "etcd/gateway/response.h"
 
 #include "base/json.h"
-#include "etcd/status.h"
+#include "etcd/call.h"
 #include "wire/http/http_request.h"
 
 enum { CHUNK_SIZE = 64 * 1024 }; /* of the text of a large message */

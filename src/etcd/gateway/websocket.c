@@ -1,8 +1,12 @@
-#include "etcd/gateway/websocket.h"
+/*
+ * Carries an exchange on a WebSocket. The client's messages are the body of the request, and each
+ * object of the response is a text message. The server closes the WebSocket when the call ends.
+ */
+#include "etcd/gateway/exchange.h"
 
 #include "base/base64.h"
 #include "base/memory.h"
-#include "etcd/status.h"
+#include "etcd/call.h"
 #include "server/connections/connections.h"
 #include "wire/http/websocket_frames.h"
 

@@ -2,7 +2,7 @@
  * The leader's background work on etcd's keyspace. It submits the following calls. Each does little
  * work, and only one batch of each kind is in flight at a time:
  *
- *     an outage is over (outage.h)                   ─► a keepalive for every lease
+ *     an outage is over (struct outage)              ─► a keepalive for every lease
  *     a lease was renewed early (renewals.h)         ─► a keepalive for that lease
  *     the first lease has reached its end            ─► end leases
  *     compacted history is still stored              ─► sweep
@@ -19,11 +19,45 @@
 #define ETCD_LEADER_DUTIES_H
 
 #include "cluster/requests/request.h"
-#include "etcd/leader/outage.h"
 #include "etcd/leader/renewals.h"
 #include "etcd/state/calls.h"
 
+struct front;
 struct map;
+
+/* ---- outages ---- */
+
+/*
+ * Detects outages: times in which this server had no leader, or did not run. Clients may not have
+ * been able to renew their leases then, so the leader restarts them (lease_expiry.c).
+ *
+ * A server that has just started cannot tell for how long there was no leader, and assumes an
+ * outage. A follower remembers an outage too, because the first leader may immediately transfer its
+ * leadership. It forgets the outage when the leader sends its renewals (renewals.h), or when the
+ * leader has had time to handle it.
+ */
+struct outage {
+    bool is_unhandled;  /* A leader clears this when it has restarted the leases. */
+    uint64_t gap_ms;    /* the time between the last two turns with a leader */
+    uint64_t led_ms;    /* the last turn with a leader */
+    uint64_t hiccup_ms; /* the last turn that ended a gap of outage_hiccup_ms or more */
+    uint64_t term;      /* of that leader; 0: there was none since the start */
+    uint64_t steady_ms; /* Since then, this server has followed one leader with a loaded state. */
+};
+
+/* Call it once a turn. Returns true if an outage ends with this turn. */
+bool outage_step(struct outage *outage, const struct front *front);
+
+/* Returns the shortest time without a leader that is an outage, and not just a failover. */
+uint64_t outage_min_ms(const struct front *front);
+
+/* Returns half of outage_min_ms. Every lease can afford to lose that much of its TTL in transit. */
+uint64_t outage_hiccup_ms(const struct front *front);
+
+/* Whether this server has run and known a leader since `since_ms`, without a hiccup. */
+bool outage_is_led_since(const struct outage *outage, const struct front *front, uint64_t since_ms);
+
+/* ---- duties ---- */
 
 /* The number of changes that one call sweeps, or of leases and keys that it ends. The minimum takes
  * about a millisecond. Under load a call does more, up to the maximum, to keep up with the

@@ -1,7 +1,7 @@
 /*
  * Lease expiry. The leader logs a call that ends the expired leases. Before that, it has logged all
  * renewals (renewals.h), and has applied the entries that were in its log when it found a lease
- * overdue, since they may be keepalives. After an outage (outage.h) it first restarts all leases,
+ * overdue, since they may be keepalives. After an outage (duties.h) it first restarts all leases,
  * because their clients could not renew them.
  */
 #include "etcd/etcd_front.h"

@@ -1,4 +1,5 @@
-#include "etcd/maintenance/ask_leader.h"
+/* Sends admin requests (cluster/admin/admin.h) to the leader, from any member. */
+#include "etcd/maintenance/cluster.h"
 
 #include "etcd/submit.h"
 #include "server/connections/front.h"

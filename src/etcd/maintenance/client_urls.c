@@ -1,4 +1,9 @@
-#include "etcd/maintenance/client_urls.h"
+/*
+ * The URLs at which clients reach the members. Patroni and Go's Sync connect to them, so a client
+ * gets URLs of the kind that it connected to: the etcd port or the client port, with or without
+ * TLS. The membership does not include etcd ports, so members announce them in their reports.
+ */
+#include "etcd/maintenance/cluster.h"
 
 #include "base/number.h"
 #include "base/protobuf.h"

@@ -7,8 +7,6 @@
  * detects the errors for which etcd has its own messages.
  */
 #include "base/protobuf.h"
-#include "etcd/maintenance/ask_leader.h"
-#include "etcd/maintenance/client_urls.h"
 #include "etcd/maintenance/cluster.h"
 #include "etcd/rights.h"
 #include "etcd/submit.h"

@@ -4,8 +4,8 @@
  * Watch.
  */
 #include "base/protobuf.h"
+#include "etcd/call.h"
 #include "etcd/maintenance/cluster.h"
-#include "etcd/status.h"
 
 enum { REQUEST_SERVICE = 1, SERVING = 1, SERVICE_UNKNOWN = 3 };
 

@@ -1,6 +1,5 @@
 /* The Maintenance service, except for Snapshot (snapshot_service.c). */
 #include "base/protobuf.h"
-#include "etcd/maintenance/ask_leader.h"
 #include "etcd/maintenance/cluster.h"
 #include "etcd/rights.h"
 #include "etcd/state/keyspace.h"

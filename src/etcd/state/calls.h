@@ -17,6 +17,7 @@
 
 #include "etcd/state/request.h"
 #include "store/commands/internal_call.h"
+#include "store/encoding/command.h"
 
 struct map;
 
@@ -72,5 +73,13 @@ struct etcd_reply etcd_reply_decode(struct slice data);
 
 /* Returns the row of the call with this number, or NULL. */
 const struct command_row *etcd_call_row(int64_t number);
+
+/* ---- describe.c ---- */
+
+/* Appends a space and a key or value, in a form that is safe to show. */
+typedef void etcd_word_writer(struct buf *out, struct slice bytes);
+
+/* Appends what follows the name of the call, which has passed command_check_logged. */
+void etcd_call_describe(const struct command *call, etcd_word_writer *put_word, struct buf *out);
 
 #endif

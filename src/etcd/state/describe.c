@@ -1,8 +1,8 @@
-#include "etcd/state/describe.h"
+/* Describes a logged call in human-readable form, for inspecting a log. */
+#include "etcd/state/calls.h"
 
 #include "base/protobuf.h"
 #include "etcd/state/auth.h"
-#include "etcd/state/calls.h"
 #include "etcd/state/messages.h"
 
 #include <inttypes.h>

@@ -7,10 +7,9 @@
  * Passwords and admin commands are not shown. Commands that scripts call are shown by the leader,
  * which runs the scripts. While no client is monitoring, requests for the store have no overhead.
  */
-#include "redis/client_state/monitor.h"
+#include "redis/execute.h"
 
 #include "base/memory.h"
-#include "redis/execute.h"
 #include "redis/state/secrets.h"
 #include "server/connections/front.h"
 #include "server/logins/login.h"

@@ -16,7 +16,7 @@
  * - If the reply arrives after this server has applied later entries, the key's revision shows
  *   whether the copy must be invalidated immediately.
  *
- * The leader reports which keys a script has read (scripts/state/script_tracking.h). If the keys of
+ * The leader reports which keys a script has read (scripts/state/script_reads.h). If the keys of
  * a read are unknown, the next write of any key flushes the client's cache. Records of copies then
  * have the database WRITTEN_ALL.
  *

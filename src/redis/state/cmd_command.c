@@ -266,7 +266,7 @@ static void put_help_line(const char *name, struct slice text, const struct resp
 }
 
 /* Copies a syntax without the types of its arguments, which stand behind colons. Two colons are one
- * of a name (argument_spec.c). */
+ * of a name (syntax.c). */
 static size_t copy_syntax(const char *syntax, char ret_text[HELP_LINE_SIZE_MAX])
 {
     size_t size = 0;

@@ -2,7 +2,6 @@
 
 #include "base/assert.h"
 #include "base/number.h"
-#include "redis/state/missing_features.h"
 #include "store/commands/translation.h"
 
 #include <stdio.h>
@@ -10,6 +9,32 @@
 enum { ERROR_ARGUMENTS_MAX = 128 }; /* about how many bytes of the arguments an error repeats */
 
 /* ---- checking ---- */
+
+/* Parts of Redis 8 that kvapp lacks. Their commands have no rows, so that a client library which
+ * probes for one with COMMAND INFO, or looks for "unknown command", can fall back. */
+static const struct {
+    const char *commands;
+    const char *text;
+} missing_parts[] = {
+    {"ft.synadd", "FT.SYNADD. Use FT.SYNUPDATE"},
+    {"ft.dictadd ft.dictdel ft.dictdump ft.spellcheck",
+     "spell checking and its dictionaries. Use a fuzzy query, such as %word%"},
+    {"ft.add ft.safeadd ft.del ft.get ft.mget",
+     "the document commands of RediSearch 1. Use HSET, HGETALL and DEL"},
+    {"vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim",
+     "vector sets. Use FT.CREATE with a VECTOR field"},
+};
+
+/* Returns the part that has this command, and what to use instead; or NULL. */
+static const char *missing_part_of(struct slice command)
+{
+    for (size_t i = 0; i < sizeof missing_parts / sizeof missing_parts[0]; i++) {
+        if (slice_is_one_of(command, missing_parts[i].commands)) {
+            return missing_parts[i].text;
+        }
+    }
+    return NULL;
+}
 
 static int clipped(struct slice text, size_t max)
 {
@@ -57,12 +82,12 @@ bool redis_check(const struct redis_index *index, const struct command_row *row,
     if (row == NULL) {
         const struct command_row *first =
             redis_find(index, &(struct resp_request){request->arguments, 1});
-        const char *feature = missing_feature_of(request->arguments[0]);
+        const char *part = missing_part_of(request->arguments[0]);
         if (first != NULL) {
             put_unknown_subcommand(first, request->arguments[1], writer);
-        } else if (feature != NULL) {
+        } else if (part != NULL) {
             resp_error(writer, "ERR unknown command '%.*s': kvapp does not support %s",
-                       SLICE_ARGS(request->arguments[0]), feature);
+                       SLICE_ARGS(request->arguments[0]), part);
         } else {
             put_unknown_command(request, writer);
         }

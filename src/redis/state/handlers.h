@@ -128,7 +128,7 @@ void account_put_denial(const struct account *account, const struct command_row 
 size_t redis_keys(const struct command_row *row, const struct resp_request *request, size_t *places,
                   size_t max);
 
-/* ---- describing commands: cmd_command.c, argument_spec.c ---- */
+/* ---- describing commands: cmd_command.c, syntax.c ---- */
 
 /* Replies to the HELP subcommand of a container. */
 extern redis_describe_function redis_describe_container;

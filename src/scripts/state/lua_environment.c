@@ -3,7 +3,7 @@
  * libraries. All of these tables are read-only for scripts.
  */
 #include "scripts/state/lua_internal.h"
-#include "scripts/state/script_header.h"
+#include "scripts/state/script.h"
 
 #include "base/amounts.h"
 #include "base/pause.h"

@@ -7,6 +7,7 @@
 #ifndef SCRIPTS_STATE_SCRIPT_H
 #define SCRIPTS_STATE_SCRIPT_H
 
+#include "redis/state/resp/resp_write.h"
 #include "scripts/state/lua_interpreter.h"
 #include "wire/peer_frames/script_request.h"
 
@@ -42,5 +43,26 @@ bool script_run(struct lua_interpreter *interpreter, struct script_state *state,
  * state: for script_transaction.c. */
 bool script_answer(struct lua_interpreter *interpreter, struct script_state *state,
                    struct slice request, uint32_t seed, struct buf *answer);
+
+/* The first line of a script can say how it is to be run: "#!lua flags=no-writes,allow-oom". */
+struct script_header {
+    size_t size;    /* bytes, without the line break; 0: the script has no header */
+    unsigned flags; /* enum function_flag */
+};
+
+/* Returns false and appends an error if the header is invalid. `writer` may be NULL. */
+bool script_header_read(struct slice text, const struct resp_writer *writer,
+                        struct script_header *ret_header);
+
+/* ---- script_transaction.c ---- */
+
+/* Executes a transaction or a pipeline, and appends the replies. Returns false if its first request
+ * took too much work or has replies that are too large. The replies then report that, and the state
+ * must not be used any more. */
+bool script_transaction_run(struct lua_interpreter *interpreter, struct script_state *state,
+                            struct slice request, uint32_t seed, struct buf *replies);
+
+/* Appends a reply with this status for every command; in a pipeline, of the first request only. */
+void script_transaction_refuse(struct slice request, int status, struct buf *replies);
 
 #endif

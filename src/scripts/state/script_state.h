@@ -19,7 +19,6 @@
 #include "scripts/state/script_reads.h"
 #include "scripts/state/script_slots.h"
 #include "scripts/state/script_time.h"
-#include "scripts/state/script_tracking.h"
 #include "store/encoding/origin.h"
 #include "store/kv/kv.h"
 #include "store/large_values/uploads.h"

@@ -1,10 +1,28 @@
-#include "scripts/state/script_transaction.h"
+/*
+ * Requests that mix scripts and commands (script_request.h). A command batch of the store cannot
+ * have scripts. So the leader runs such a request on a script state, and logs its changes as one
+ * entry, as for a single script:
+ *
+ *     GET a │ EVAL ... │ INCR b         what the client has sent
+ *     SET x ...  │ INCR b               what is logged
+ *
+ * A transaction is executed completely or not at all, and begins with the guards of WATCH. Of a
+ * pipeline, the leader may execute only the first requests. The store's executor
+ * (store/executor/batch.c) executes each command, skips what a guard covers, and writes
+ * the replies.
+ *
+ * The reply has the form of a reply to a batch, with one reply for each command and script. For a
+ * script, the reply's data is the script's result.
+ *
+ * On a fork, the leader can roll back a transaction that does not fit, so the log needs no marks
+ * for transactions.
+ */
+#include "scripts/state/script.h"
 
 #include "base/amounts.h"
 #include "base/assert.h"
 #include "base/limits.h"
 #include "base/prefault.h"
-#include "scripts/state/script.h"
 #include "store/commands/call.h"
 #include "store/commands/check.h"
 #include "store/commands/operations.h"

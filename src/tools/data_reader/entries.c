@@ -4,7 +4,6 @@
 
 #include "base/escape.h"
 #include "etcd/state/calls.h"
-#include "etcd/state/describe.h"
 #include "log/log_walk.h"
 #include "store/commands/call.h"
 #include "store/commands/check.h"

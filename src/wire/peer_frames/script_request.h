@@ -5,7 +5,7 @@
  *     │ [SCRIPT_HAS_USER: name (size u32, bytes)]
  *     │ text (size u32, bytes) │ keys and arguments (each size u32, bytes)
  *
- * and for a MULTI that contains scripts (scripts/state/script_transaction.h)
+ * and for a MULTI that contains scripts (scripts/state/script.h)
  *
  *     SCRIPT_TRANSACTION u8 │ commands and script requests, encoded as in a batch
  *
@@ -47,7 +47,7 @@ enum script_flag {
     SCRIPT_HAS_USER = 1 << 1, /* The script may do only what this user may do. */
     SCRIPT_IS_FUNCTION = 1 << 2,
     SCRIPT_SHARES_TEXT = 1 << 3,
-    SCRIPT_REPORTS_READS = 1 << 4, /* scripts/state/script_tracking.h */
+    SCRIPT_REPORTS_READS = 1 << 4, /* scripts/state/script_reads.h */
 };
 
 /* The user and the options with which a script runs. */

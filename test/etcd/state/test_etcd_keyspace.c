@@ -1,5 +1,5 @@
 /* What etcd's clients count on, case by case. */
-#include "etcd/state/describe.h"
+#include "etcd/state/calls.h"
 #include "etcd_driver.h"
 #include "store/commands/check.h"
 #include "store/commands/store.h"

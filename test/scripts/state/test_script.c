@@ -3,7 +3,6 @@
 #include "../../store/kv_driver.h"
 #include "scripts/state/script.h"
 #include "scripts/state/script_cache.h"
-#include "scripts/state/script_transaction.h"
 
 #include <math.h>
 #include <stdio.h>
