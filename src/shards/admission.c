@@ -6,6 +6,8 @@
  */
 #include "shards/internal.h"
 
+#include "server/connections/front.h"
+#include "shards/slot_check.h"
 #include "store/slots/scope.h"
 
 #include <stdio.h>
@@ -108,4 +110,22 @@ bool shards_admit(const struct shards *shards, const struct command *command, un
                     : command->database != 0              ? "databases 1 to 15 are in"
                                                           : "the key belongs to",
                     ret_refusal);
+}
+
+bool shards_submit_native(struct client_connection *connection, const struct request *request,
+                          const struct command *command, struct slice bytes)
+{
+    struct front *front = connection->front;
+    if (front->shards->checks_slots) {
+        slot_check_native(connection, command);
+    }
+    if (!front->shards->is_sharded || !command_changes_shared_items(command)) {
+        return false;
+    }
+    if (request->is_traced || view_is_leader(front->node)) {
+        shards_submit_change(front->shards, request, bytes, connection->user);
+    } else { /* If it were queued, an election could let it skip the other shards. */
+        request_fail(request, KV_ERR_NOT_LEADER, NULL);
+    }
+    return true;
 }

@@ -367,16 +367,16 @@ void shards_submit_own(struct shards *shards, struct request request, const stru
     buf_done(&bytes);
 }
 
-bool shards_are_drained(const struct shards *shards)
+bool shards_are_drained(const struct kvapp_node *node)
 {
-    const struct shard_server *server = server_of(shards);
+    const struct shard_server *server = shard_server_of(node);
     return list_empty(&server->changes) &&
            (server->search_hooks == NULL || server->search_hooks->is_drained(server->searches));
 }
 
-void shards_stop(struct shards *shards)
+void shards_stop(struct kvapp_node *node)
 {
-    struct shard_server *server = server_of(shards);
+    struct shard_server *server = shard_server_of(node);
     for (struct list *at; (at = list_pop(&server->changes)) != NULL;) {
         fail_change(server, CONTAINER_OF(at, struct change, at), KV_ERR_OUTCOME_UNKNOWN,
                     "the server stopped before all shards had the change");

@@ -5,6 +5,7 @@
 #include "base/list.h"
 #include "cluster/interface/view.h"
 #include "io/send_buffer.h"
+#include "server/connections/front.h"
 #include "shards/cpu_contention.h"
 #include "shards/shards.h"
 #include "shards/split/split.h"
@@ -62,6 +63,16 @@ struct user_copy {
 struct users_lag {
     uint64_t version;
     uint64_t since_ms; /* 0: it has the newest one, or is unreachable */
+};
+
+/* What the server lends. */
+struct shards_host {
+    struct kvapp_node *node;
+    struct io *io;
+    const struct node_config *config;
+    const struct kvapp_node_options *options;
+    const struct trace *trace;
+    const struct node_tls *tls;
 };
 
 struct shard_searches;
@@ -126,6 +137,11 @@ struct shard_server {
 static inline struct shard_server *server_of(const struct shards *shards)
 {
     return CONTAINER_OF(shards, struct shard_server, shared);
+}
+
+static inline struct shard_server *shard_server_of(const struct kvapp_node *node)
+{
+    return server_of(front_of(node)->shards);
 }
 
 static inline uint64_t shard_now_ms(const struct shard_server *server)

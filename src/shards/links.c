@@ -7,6 +7,7 @@
 #include "shards/internal.h"
 
 #include "base/amounts.h"
+#include "redis/pubsub/pubsub_shards.h"
 
 enum { RETRY_MS_MIN = 10, RETRY_DOUBLINGS_MAX = 5, LEADERLESS_SILENCES = 3 };
 
@@ -49,7 +50,6 @@ void links_opened(struct link *link)
 
 int links_take_frame(struct link *link, const struct frame *frame)
 {
-    const struct shards_host *host = &link->server->host;
     const struct shard_search_hooks *search = link->server->search_hooks;
     if (frame->type == FRAME_SHARD_DIRECTORY) {
         return directory_received(link, frame->payload);
@@ -72,7 +72,7 @@ int links_take_frame(struct link *link, const struct frame *frame)
     case FRAME_SHARD_QUERY_RESULT:
         return search == NULL ? KV_ERR_MALFORMED : search->take_frame(link, frame);
     case FRAME_PUBLICATION:
-        return host->on_publication(host->node, link->number, frame->payload);
+        return pubsub_shards_receive(link->server->host.node, link->number, frame->payload);
     default:
         return KV_ERR_MALFORMED;
     }
@@ -81,7 +81,7 @@ int links_take_frame(struct link *link, const struct frame *frame)
 void links_lost(struct link *link, const char *reason)
 {
     struct shard_server *server = link->server;
-    server->host.on_link_closed(server->host.node, link->number);
+    pubsub_shards_forget(server->host.node, link->number);
     link->has_status = false;
     shard_server_wake(server);
     if (!link->is_outbound) {

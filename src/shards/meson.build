@@ -7,7 +7,6 @@ shards_sources = files(
     'links.c',
     'overview.c',
     'shards.c',
-    'shards_front.c',
     'slot_check.c',
     'statistics.c',
     'status.c',

@@ -5,8 +5,11 @@
 #include "cluster/node.h"
 #include "redis/replicas/replication.h"
 #include "server/connections/front.h"
+#include "server/http_port/http_status.h"
 #include "shards/internal.h"
 #include "shards/split/split.h"
+
+#include <stdio.h>
 
 enum { USERS_LAG_MS = 3000 }; /* A copy usually takes milliseconds. */
 
@@ -23,6 +26,15 @@ static bool is_passed_on(enum health_problem problem)
            !health_problem_is_of_shards(problem);
 }
 
+static void put_console_url(const struct kvapp_node *node, char ret_url[SHARD_URL_SIZE])
+{
+    if (node->config.proxy_host[0] != '\0' && node->front->http_address[0] != '\0') {
+        (void)snprintf(ret_url, SHARD_URL_SIZE, "%s", node->options.http_url);
+    } else {
+        (void)http_status_url(node->front, ret_url, SHARD_URL_SIZE);
+    }
+}
+
 void overview_describe_own(const struct shard_server *server, struct shard_status *status)
 {
     struct health health;
@@ -32,7 +44,7 @@ void overview_describe_own(const struct shard_server *server, struct shard_statu
     for (enum health_problem problem = 0; problem < HEALTH_PROBLEM_COUNT; problem++) {
         status->problems |= (uint64_t)(health.has[problem] && is_passed_on(problem)) << problem;
     }
-    server->host.put_console_url(server->host.node, status->console);
+    put_console_url(server->host.node, status->console);
 }
 
 void overview_step(struct shard_server *server)
@@ -79,7 +91,7 @@ struct shard_overview shards_overview(const struct shards *shards, unsigned shar
     if (shard == shards->number) {
         status->serves_writes = server->status.serves_writes;
         overview.problems = server->status.problems;
-        server->host.put_console_url(server->host.node, status->console);
+        put_console_url(server->host.node, status->console);
     }
     EACH_LINK (server, link) {
         overview.problems |= link->has_status && link->shard == shard ? link->status.problems : 0;

@@ -5,31 +5,38 @@
 #include "shards/internal.h"
 
 #include "base/memory.h"
-#include "server/connections/front.h"
+#include "shards/slot_check.h"
 
 #include <stdlib.h>
 
-struct shards *shards_new(const struct shards_host *host)
+void shards_init(struct kvapp_node *node)
 {
+    struct front *front = front_of(node);
     struct shard_server *server = memory_new(1, sizeof *server);
-    server->host = *host;
+    server->host = (struct shards_host){node,           front->io,    front->config,
+                                        front->options, front->trace, front->tls};
     list_init(&server->links);
     directory_init(server);
     user_copy_init(server);
     changes_init(server);
-    return &server->shared;
+    front->shards = &server->shared;
+    front->slot_check = memory_new(1, sizeof *front->slot_check);
 }
 
-void shards_free(struct shards *shards)
+void shards_done(struct kvapp_node *node)
 {
-    CHECK(shards_are_closed(shards) && shards_are_drained(shards));
-    struct shard_server *server = server_of(shards);
+    CHECK(shards_are_closed(node) && shards_are_drained(node));
+    struct front *front = front_of(node);
+    struct shard_server *server = shard_server_of(node);
     caller_done(&server->directory_caller);
     caller_done(&server->copy.caller);
     caller_done(&server->changes_caller);
     split_done(&server->split);
-    free(shards->directory);
+    free(server->shared.directory);
     free(server);
+    front->shards = &front->no_shards;
+    slot_check_done(front->slot_check);
+    free(front->slot_check);
 }
 
 const struct shard_directory *shards_directory(const struct kvapp_node *node)
@@ -58,10 +65,10 @@ static void look(struct shard_server *server)
 
 /* A server without shards has only the links that it is refusing, and after a cancelled first split
  * the changes that were under way. */
-static bool has_work(const struct shards *shards)
+static bool has_work(const struct shard_server *server)
 {
-    return shards->is_sharded || !list_empty(&server_of(shards)->links) ||
-           !shards_are_drained(shards);
+    return server->shared.is_sharded || !list_empty(&server->links) ||
+           !shards_are_drained(server->host.node);
 }
 
 void shards_refresh(struct shards *shards)
@@ -75,16 +82,11 @@ void shards_refresh(struct shards *shards)
     shards->lacks_users = shards->is_sharded && user_copy_is_due(server);
 }
 
-void shards_step(struct shards *shards)
+static void do_work(struct shard_server *server)
 {
-    struct shard_server *server = server_of(shards);
-    const struct kvapp_node *node = server->host.node;
-    shards_refresh(shards);
-    if (!has_work(shards)) {
-        return;
-    }
     if (server->has_news || shard_now_ms(server) >= server->look_ms ||
-        (shards->directory != NULL && view_leader(node) != server->status.leader)) {
+        (server->shared.directory != NULL &&
+         view_leader(server->host.node) != server->status.leader)) {
         look(server);
     }
     if (server->search_hooks != NULL) {
@@ -96,9 +98,22 @@ void shards_step(struct shards *shards)
     }
 }
 
-void shards_flush(struct shards *shards)
+void shards_step(struct kvapp_node *node)
 {
-    struct shard_server *server = server_of(shards);
+    struct shard_server *server = shard_server_of(node);
+    shards_refresh(&server->shared);
+    if (has_work(server)) {
+        do_work(server);
+    }
+    slot_check_step(front_of(node));
+    if (server->shared.is_sharded) {
+        cpu_contention_step(&server->cpu_contention, node);
+    }
+}
+
+void shards_flush(struct kvapp_node *node)
+{
+    struct shard_server *server = shard_server_of(node);
     if (!server->has_output) {
         return;
     }
@@ -110,21 +125,22 @@ void shards_flush(struct shards *shards)
     }
 }
 
-uint64_t shards_next_us(const struct shards *shards)
+uint64_t shards_next_us(struct kvapp_node *node)
 {
-    return has_work(shards) ? 1000 * server_of(shards)->look_ms : UINT64_MAX;
+    const struct shard_server *server = shard_server_of(node);
+    return has_work(server) ? 1000 * server->look_ms : UINT64_MAX;
 }
 
-void shards_close(struct shards *shards)
+void shards_close(struct kvapp_node *node)
 {
-    struct shard_server *server = server_of(shards);
+    struct shard_server *server = shard_server_of(node);
     server->is_closing = true;
     EACH_LINK (server, link) {
         link_close(link, NULL);
     }
 }
 
-bool shards_are_closed(const struct shards *shards)
+bool shards_are_closed(const struct kvapp_node *node)
 {
-    return list_empty(&server_of(shards)->links);
+    return list_empty(&shard_server_of(node)->links);
 }

@@ -38,7 +38,8 @@ void pubsub_shards_step(struct front *front);
 size_t pubsub_shards_memory(const struct front *front);
 void pubsub_shards_done(struct front *front);
 
-/* For struct shards_host. */
+/* For src/shards: a part of a message has arrived on the link with this number, or that link is
+ * closed. The first returns as a frame_reader_fn does. */
 int pubsub_shards_receive(struct kvapp_node *node, uint64_t link, struct slice payload);
 void pubsub_shards_forget(struct kvapp_node *node, uint64_t link);
 
