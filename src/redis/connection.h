@@ -324,11 +324,9 @@ size_t redis_fill_batch(struct client_connection *connection, struct slice bytes
 struct translation_context redis_translation_context(struct client_connection *connection);
 
 /* Appends the commands of the newest request to a batch and its notes to the writer, and fills in
- * its record. Returns false if the writer has an error instead. redis_untranslate undoes that. */
+ * its record. Returns false if the writer has an error instead. */
 bool redis_translate_into(struct client_connection *connection, struct pipeline_batch *batch,
                           const struct resp_request *request, const struct resp_writer *writer);
-void redis_untranslate(struct redis_connection *redis, struct pipeline_batch *batch,
-                       const struct resp_writer *writer);
 
 /* Whether the newest request fits in the batch. `commands_size` is the size of the batch's commands
  * including that request. */

@@ -101,8 +101,9 @@ static bool translate(struct client_connection *connection, const struct resp_re
     return true;
 }
 
-void redis_untranslate(struct redis_connection *redis, struct pipeline_batch *batch,
-                       const struct resp_writer *writer)
+/* Undoes redis_translate_into. */
+static void untranslate(struct redis_connection *redis, struct pipeline_batch *batch,
+                        const struct resp_writer *writer)
 {
     struct redis_request *record = &redis->request;
     batch->commands.size -= record->commands_size;
@@ -128,7 +129,7 @@ bool redis_translate_into(struct client_connection *connection, struct pipeline_
     if (record->commands_size <= LARGE_COMMANDS_SIZE_MAX) {
         return true;
     }
-    redis_untranslate(redis_of(connection), batch, writer);
+    untranslate(redis_of(connection), batch, writer);
     record->form.flags = FORM_EXCEEDS_LIMIT;
     return WITH_ERROR(false, writer,
                       "ERR the request is too large: the limit is %d bytes of keys and values",
@@ -179,7 +180,7 @@ static enum redis_taken take_for_store(struct client_connection *connection,
     const bool blocks = redis_request_blocks(&redis->request);
     if (!has_room(redis, pipeline_batch_commands_size(batch)) ||
         (blocks && !batch->is_blocking && !pipeline_batch_is_empty(batch))) {
-        redis_untranslate(redis, batch, writer);
+        untranslate(redis, batch, writer);
         return REDIS_NEXT_BATCH;
     }
     batch->is_blocking = blocks;

@@ -100,17 +100,11 @@ size_t members_list(const struct front *front, uint64_t excluded,
 
 size_t members_list_replicas(struct front *front, struct member_address ret_members[MEMBERS_MAX])
 {
-    size_t count = members_list(front, front->config->id, ret_members);
-    return members_remove_unreachable(front, ret_members, 0, count);
-}
-
-size_t members_remove_unreachable(struct front *front, struct member_address *members, size_t first,
-                                  size_t count)
-{
-    size_t kept = first;
-    for (size_t i = first; i < count; i++) {
-        if (view_of_member(front->node, members[i].id).is_reachable) {
-            members[kept++] = members[i];
+    const size_t count = members_list(front, front->config->id, ret_members);
+    size_t kept = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (view_of_member(front->node, ret_members[i].id).is_reachable) {
+            ret_members[kept++] = ret_members[i];
         }
     }
     return kept;

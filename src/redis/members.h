@@ -50,13 +50,9 @@ const char *members_redis_mode(const struct front *front);
 size_t members_list(const struct front *front, uint64_t excluded,
                     struct member_address ret_members[MEMBERS_MAX]);
 
-/* Lists the followers that the leader, which is this server, can reach. */
+/* Lists the followers that the leader, which is this server, can reach. Clients try every
+ * member that is listed. */
 size_t members_list_replicas(struct front *front, struct member_address ret_members[MEMBERS_MAX]);
-
-/* Removes the members from `first` on that this server cannot reach, since clients try every member
- * that is listed. Returns the new count. */
-size_t members_remove_unreachable(struct front *front, struct member_address *members, size_t first,
-                                  size_t count);
 
 /* Makes a member's Redis id from the cluster's id and the member's. */
 void members_format_id(uint64_t cluster_id, uint64_t id, char ret_id[MEMBER_ID_SIZE]);

@@ -14,7 +14,6 @@
 
 enum {
     LOAD_MEMORY_MAX = 8 * 1024 * 1024, /* Each call begins with a copy of it. */
-    KEY_TEXT_MAX = 32,                 /* bytes of the longest argument's name */
 };
 
 static const char callbacks[] = "functions"; /* in the registry: name ─► function */
