@@ -3,7 +3,6 @@ search_state_row_sources = files(
     'state/ft_commands/aggregate_command.c',
     'state/ft_commands/definition_commands.c',
     'state/ft_commands/info_command.c',
-    'state/ft_commands/newer_options.c',
     'state/ft_commands/search_command.c',
     'state/suggestions/completion.c',
     'state/suggestions/suggestions.c',

@@ -98,8 +98,7 @@ static void note_all(struct occurrences *seen, struct slice bytes)
 
 static void print_missing(const struct occurrences *seen, uint32_t level)
 {
-    const enum operation last = level >= LEVEL_UPLOADS ? OPERATION_JOIN : OPERATION_READ_CALL;
-    for (enum operation i = 0; i <= last; i++) {
+    for (enum operation i = 0; i < (enum operation)OPERATIONS; i++) {
         const bool is_logged = i != OPERATION_OUTCOME && i != OPERATION_READ_BATCH;
         if (is_logged && !seen->operations[i]) {
             printf("missing %s\n", operation_name(i));

@@ -315,6 +315,11 @@ static void write_cell(const char *syntax, char cell[1024])
     cell[size] = '\0';
 }
 
+static unsigned level_of(unsigned level)
+{
+    return level > LEVEL_FLOOR ? level : LEVEL_FLOOR;
+}
+
 static void the_document_lists_every_call(void **state)
 {
     const struct command_row *command;
@@ -328,17 +333,17 @@ static void the_document_lists_every_call(void **state)
         char row[1088];
         write_cell(command->syntax, syntax);
         snprintf(row, sizeof row, "\n| %u | %s | %s | %u | ", command->number, name, syntax,
-                 command->level);
+                 level_of(command->level));
         if (strstr(*state, row) == NULL) {
             fail_msg("the document has no row%s", row);
         }
         snprintf(row, sizeof row, "\n| %u | %s | %u | %u | ", command->newer.number, name,
-                 command->number, command->newer.level);
+                 command->number, level_of(command->newer.level));
         if (command->newer.number != 0 && strstr(*state, row) == NULL) {
             fail_msg("the document has no row%s", row);
         }
         snprintf(row, sizeof row, "\n| %u | %s | %u | %u | ", command->newest.number, name,
-                 command->number, command->newest.level);
+                 command->number, level_of(command->newest.level));
         if (command->newest.number != 0 && strstr(*state, row) == NULL) {
             fail_msg("the document has no row%s", row);
         }

@@ -53,7 +53,6 @@ enum {
     [(call) - ETCD_CALL_FIRST] = {                                                                 \
         .row = {.name = "etcd." text,                                                              \
                 .number = (call),                                                                  \
-                .level = LEVEL_ETCD,                                                               \
                 .arity = -2,                                                                       \
                 .flags = (row_flags),                                                              \
                 .execute = ON_SERVER(execute_call)},                                               \

@@ -100,20 +100,6 @@ bool check_stored_key(const struct store *store, struct slice key, struct reply 
     return reply->status == 0;
 }
 
-bool stores_long_key(struct reader arguments)
-{
-    (void)reader_sized(&arguments); /* the source */
-    for (struct slice option = {0}; arguments.left > 0;) {
-        const struct slice argument = reader_sized(&arguments);
-        if (!key_is_short(argument) &&
-            (slice_is_word(option, "store") || slice_is_word(option, "storedist"))) {
-            return true;
-        }
-        option = argument;
-    }
-    return false;
-}
-
 bool parse_integer(struct store *store, struct slice argument, int64_t *ret_number)
 {
     return number_parse(argument, ret_number) ||

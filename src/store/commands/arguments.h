@@ -85,9 +85,6 @@ void note_expired_fields(struct store *store, const struct collection *hash);
  * status. */
 bool check_stored_key(const struct store *store, struct slice key, struct reply *reply);
 
-/* Whether STORE or STOREDIST names an empty or long key, which needs the row's second number. */
-bool stores_long_key(struct reader arguments);
-
 /* Reads an integer. */
 bool parse_integer(struct store *store, struct slice argument, int64_t *ret_number);
 

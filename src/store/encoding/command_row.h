@@ -188,7 +188,7 @@ struct command_row {
      * store/commands/call_numbers.h.
      */
     uint16_t number;
-    uint8_t level; /* the feature level at which servers understand the command */
+    uint8_t level; /* the feature level that the command needs; 0: at most LEVEL_FLOOR */
     execute_function *execute;
     /*
      * Old log entries must keep their effect, even if that was an error or a bug. So a call that
@@ -197,8 +197,8 @@ struct command_row {
      */
     struct {
         uint16_t number; /* 0: the call has only one */
-        uint8_t level;
-        bool (*is_needed)(struct reader arguments); /* whether they have a new option; or NULL */
+        uint8_t level;   /* from which it is the default; 0: also for native clients */
+        bool (*is_needed)(struct reader arguments); /* whether they need it regardless; or NULL */
     } newer, newest; /* A third number is only used where it is needed: store->is_newest. */
 
     /*

@@ -310,11 +310,6 @@ bool backups_is_note(struct slice bytes)
            backups_is_number(command.number);
 }
 
-static bool is_archive(struct reader arguments)
-{
-    return slice_is_word(reader_sized(&arguments), "archive");
-}
-
 static bool is_keep_or_damage(struct reader arguments)
 {
     const struct slice action = reader_sized(&arguments);
@@ -324,9 +319,8 @@ static bool is_keep_or_damage(struct reader arguments)
 static const struct command_row rows[] = {
     {.name = "kv.backup",
      .number = BACKUP_NUMBER,
-     .level = LEVEL_BACKUPS,
-     .newer = {ARCHIVE_NUMBER, LEVEL_ARCHIVES, is_archive},
-     .newest = {CLAIMS_NUMBER, LEVEL_CLAIMS, is_keep_or_damage},
+     .newer = {.number = ARCHIVE_NUMBER},
+     .newest = {.number = CLAIMS_NUMBER, .is_needed = is_keep_or_damage},
      .arity = -2,
      .flags = ROW_WRITES | ROW_ADMIN | ROW_NOSCRIPT,
      .group = "server",

@@ -280,12 +280,6 @@ static void record(struct store *store, struct reader *arguments)
     }
 }
 
-static bool records_without_link(struct reader arguments)
-{
-    return slice_is_word(reader_sized(&arguments), "record") && arguments.left > 0 &&
-           reader_sized(&arguments).size == 0;
-}
-
 enum removal { REMOVAL_CUT_OVER, REMOVAL_TAKEOVER, REMOVAL_ABANDON };
 
 /* Makes revisions continue above those of the first site. */
@@ -500,8 +494,7 @@ static void execute_following(struct store *store, struct reader *arguments, str
 static const struct command_row rows[] = {
     {.name = WITH_DEFAULTS("kv.follow"),
      .number = FOLLOW_NUMBER,
-     .level = LEVEL_MIGRATION,
-     .newer = {.number = 2903, .level = 10, .is_needed = records_without_link},
+     .newer = {.number = 2903},
      .newest = {.number = 2904, .level = 12},
      .arity = -2,
      .flags = ROW_WRITES | ROW_ADMIN | ROW_NOSCRIPT,
@@ -515,7 +508,6 @@ static const struct command_row rows[] = {
      .execute = ON_SERVER(execute_follow)},
     {.name = WITH_DEFAULTS("kv.following"),
      .number = 2902,
-     .level = LEVEL_MIGRATION,
      .arity = -1,
      .flags = ROW_READS | ROW_ADMIN | ROW_NOSCRIPT,
      .since = "0.5",

@@ -39,24 +39,14 @@ size_t cluster_setting_find(struct slice name)
     return id;
 }
 
-static bool names_setting_of(struct reader pairs, uint32_t level)
+bool names_compatibility(struct reader pairs)
 {
     for (; pairs.left > 0 && !pairs.failed; (void)reader_sized(&pairs)) {
-        if (setting_level(reader_sized(&pairs)) == level) {
+        if (setting_level(reader_sized(&pairs)) == LEVEL_REDIS_8) {
             return true;
         }
     }
     return false;
-}
-
-bool names_search_setting(struct reader pairs)
-{
-    return names_setting_of(pairs, LEVEL_SEARCH_SETTINGS);
-}
-
-bool names_compatibility(struct reader pairs)
-{
-    return names_setting_of(pairs, LEVEL_REDIS_8);
 }
 
 static bool has_overwrite_class(struct slice letters)
@@ -336,9 +326,8 @@ static void execute_kv_settings(struct store *store, struct reader *, struct rep
 static const struct command_row rows[] = {
     {.name = "kv.configure",
      .number = 2801,
-     .level = LEVEL_CONFIGURED,
-     .newer = {.number = 2803, .level = LEVEL_SEARCH_SETTINGS, .is_needed = names_search_setting},
-     .newest = {.number = 2804, .level = LEVEL_REDIS_8, .is_needed = names_compatibility},
+     .newer = {.number = 2803},
+     .newest = {.number = 2804, .is_needed = names_compatibility},
      .arity = 3,
      .flags = ROW_WRITES | ROW_ADMIN | ROW_NOSCRIPT | ROW_CHANGES_SETTINGS | ROW_CHANGES_USERS,
      .group = "server",
@@ -349,7 +338,6 @@ static const struct command_row rows[] = {
      .execute = ON_SERVER(execute_kv_configure)},
     {.name = "kv.settings",
      .number = 2802,
-     .level = LEVEL_CONFIGURED,
      .arity = 1,
      .flags = ROW_READS | ROW_ADMIN | ROW_NOSCRIPT,
      .group = "server",

@@ -26,8 +26,7 @@ extern const char setting_password_name[];
 size_t cluster_setting_find(struct slice name);
 const char *cluster_setting_name(size_t id);
 
-/* Whether these pairs need the second or the third call number of KV.CONFIG or KV.CONFIGURE. */
-bool names_search_setting(struct reader pairs);
+/* Whether these pairs need the third call number of KV.CONFIG or KV.CONFIGURE. */
 bool names_compatibility(struct reader pairs);
 
 /* Whether a call sets one of these classes. It then needs 1 as its `last`, because its row has no

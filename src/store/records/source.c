@@ -182,7 +182,6 @@ static void execute_source(struct store *store, struct reader *arguments, struct
 static const struct command_row rows[] = {
     {.name = "kv.source",
      .number = SOURCE_NUMBER,
-     .level = LEVEL_MIGRATION,
      .arity = -2,
      .flags = ROW_WRITES | ROW_ADMIN | ROW_NOSCRIPT,
      .group = "server",

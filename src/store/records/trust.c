@@ -467,7 +467,6 @@ static void execute_trusted(struct store *store, struct reader *arguments, struc
 static const struct command_row rows[] = {
     {.name = "kv.trust",
      .number = TRUST_NUMBER,
-     .level = LEVEL_TRUST,
      .arity = -2,
      .flags = ROW_WRITES | ROW_ADMIN | ROW_NOSCRIPT | ROW_CHANGES_USERS | ROW_CHANGES_SETTINGS,
      .group = "server",
@@ -480,7 +479,6 @@ static const struct command_row rows[] = {
      .execute = ON_SERVER(execute_trust)},
     {.name = "kv.trusted",
      .number = 3202,
-     .level = LEVEL_TRUST,
      .arity = -1,
      .flags = ROW_READS | ROW_ADMIN | ROW_NOSCRIPT,
      .group = "server",

@@ -187,7 +187,6 @@ static const struct command_row rows[] = {
      .render = render_incrbyfloat},
     {.name = WITH_DEFAULTS("increx"),
      .number = 1301,
-     .level = 8,
      .arity = -2,
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_FAST,
      .since = "8.8.0",

@@ -32,9 +32,9 @@ static const struct setting_row {
     [SETTING_REDIS_COMPATIBILITY] = {"redis-compatibility", "7.0", ACCEPTS_CHOICE("7.0, 8.4"),
                                      .level = LEVEL_REDIS_8, .stores_initial = true},
     [SETTING_JSON_EMPTY_DOCUMENTS] = {"json-empty-documents", "delete",
-                                      ACCEPTS_CHOICE("delete, keep"), .level = LEVEL_EMPTY_JSON},
+                                      ACCEPTS_CHOICE("delete, keep"), .level = LEVEL_REDIS_8},
     [SETTING_CHECK_SLOTS] = {"check-slots", "off", ACCEPTS_CHOICE("off, count, enforce"),
-                             .level = LEVEL_SHARDS},
+                             .level = LEVEL_REDIS_8},
 };
 
 enum setting_id setting_find(struct slice name)

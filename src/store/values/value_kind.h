@@ -50,7 +50,6 @@ struct value_kind {
      * permission for it to see the value in the console. */
     const char *read_command;
     const char *read_arguments;
-    uint8_t level; /* the feature level at which servers know the type; 0: all do */
     enum event_class event_class;
     struct value_shape shape;
 

@@ -311,8 +311,7 @@ static void execute_bitfield(struct store *store, struct reader *arguments, stru
 static const struct command_row rows[] = {
     {.name = "bitfield",
      .number = 2101,
-     .level = 6,
-     .newer = {.number = 2103, .level = 7},
+     .newer = {.number = 2103},
      .arity = -2,
      .flags = ROW_WRITES | ROW_DENYOOM,
      .verbatim = {.emit = ON_SERVER(verbatim_call), .number_max = 2103},
@@ -326,7 +325,6 @@ static const struct command_row rows[] = {
      .execute = ON_SERVER(execute_bitfield)},
     {.name = "bitfield_ro",
      .number = 2102,
-     .level = 6,
      .arity = -2,
      .flags = ROW_READS | ROW_FAST,
      .group = "bitmap",

@@ -66,14 +66,6 @@ static void execute_getbit(struct store *store, struct reader *arguments, struct
     }
 }
 
-static bool setbit_is_far(struct reader arguments)
-{
-    (void)reader_sized(&arguments);
-    int64_t offset = 0;
-    return number_parse(reader_sized(&arguments), &offset) && offset / 8 >= VALUE_SIZE_MAX &&
-           offset / 8 < STRING_SIZE_MAX;
-}
-
 /* As in Redis, nothing is written if the value already has this bit. */
 static void execute_setbit(struct store *store, struct reader *arguments, struct reply *reply)
 {
@@ -366,7 +358,6 @@ static bool bitop_is_classic(struct reader arguments)
 static const struct command_row rows[] = {
     {.name = WITH_DEFAULTS("bitcount"),
      .number = 2001,
-     .level = 6,
      .newer = {.number = 2008, .level = LEVEL_BIT_RANGES},
      .arity = -2,
      .flags = ROW_READS,
@@ -377,8 +368,7 @@ static const struct command_row rows[] = {
      .execute = ON_SERVER(execute_bitcount)},
     {.name = WITH_DEFAULTS("bitop"),
      .number = BITOP_NUMBER,
-     .level = 6,
-     .newer = {.number = BITOP_NEWER_NUMBER, .level = 8, .is_needed = bitop_has_newer_operation},
+     .newer = {.number = BITOP_NEWER_NUMBER},
      .arity = -4,
      .flags = ROW_WRITES | ROW_DENYOOM,
      .keys = {.first = 2, .last = -1, .step = 1},
@@ -395,7 +385,6 @@ static const struct command_row rows[] = {
      .execute = ON_SERVER(execute_bitop)},
     {.name = WITH_DEFAULTS("bitpos"),
      .number = 2003,
-     .level = 6,
      .newer = {.number = 2009, .level = LEVEL_BIT_RANGES},
      .arity = -3,
      .flags = ROW_READS,
@@ -406,7 +395,6 @@ static const struct command_row rows[] = {
      .execute = ON_SERVER(execute_bitpos)},
     {.name = WITH_DEFAULTS("getbit"),
      .number = 2004,
-     .level = 6,
      .arity = 3,
      .flags = ROW_READS | ROW_FAST,
      .since = "2.2.0",
@@ -416,8 +404,7 @@ static const struct command_row rows[] = {
      .execute = ON_SERVER(execute_getbit)},
     {.name = WITH_DEFAULTS("setbit"),
      .number = 2005,
-     .level = 6,
-     .newer = {.number = 2006, .level = 7, .is_needed = setbit_is_far},
+     .newer = {.number = 2006},
      .arity = 4,
      .flags = ROW_WRITES | ROW_DENYOOM,
      .verbatim = {.emit = ON_SERVER(verbatim_call), .number_max = 2006},

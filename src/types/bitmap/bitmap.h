@@ -13,8 +13,7 @@ static inline int64_t bitmap_size_max(const struct store *store)
     return is_old ? VALUE_SIZE_MAX : STRING_SIZE_MAX;
 }
 
-/* bitop.c: the functions of BITOP's row. */
+/* bitop.c: the function of BITOP's row. */
 void execute_bitop(struct store *store, struct reader *arguments, struct reply *reply);
-bool bitop_has_newer_operation(struct reader arguments);
 
 #endif

@@ -33,12 +33,6 @@ static enum bit_operation operation_named(struct slice word)
     return operation;
 }
 
-bool bitop_has_newer_operation(struct reader arguments)
-{
-    const enum bit_operation operation = operation_named(reader_sized(&arguments));
-    return operation > BITS_NOT && operation < BIT_OPERATIONS;
-}
-
 static bool check_operation(struct store *store, enum bit_operation operation, size_t source_count)
 {
     if (operation == BIT_OPERATIONS || (operation > BITS_NOT && !store->is_newer)) {

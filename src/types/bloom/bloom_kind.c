@@ -44,7 +44,6 @@ const struct value_kind bloom_kind = {
     .group = "bloom",
     .read_command = "bf.scandump",
     .read_arguments = " 1",
-    .level = LEVEL_MODULE_TYPES,
     .shape = {.is_sorted = true, .has_values = true, .has_words = true},
     .length = ON_SERVER(length),
     .is_sound = ON_SERVER(bloom_is_sound),

@@ -122,17 +122,6 @@ static bool is_key_condition(struct slice word)
     return slice_is_word(word, "nx") || slice_is_word(word, "xx");
 }
 
-/* Whether HSETEX has NX or XX. The arguments begin with the key. */
-static bool field_request_has_key_condition(struct reader arguments)
-{
-    (void)reader_sized(&arguments);
-    struct slice word = reader_sized(&arguments);
-    while (arguments.left > 0 && !is_key_condition(word) && !slice_is_word(word, "fields")) {
-        word = reader_sized(&arguments);
-    }
-    return is_key_condition(word);
-}
-
 static bool parse_option(struct store *store, struct slice word, struct reader *arguments,
                          unsigned taken, struct field_request *request)
 {
@@ -456,7 +445,6 @@ static void execute_httl(struct store *store, struct reader *arguments, struct r
 static const struct command_row rows[] = {
     {.name = WITH_DEFAULTS("hexpire"),
      .number = 2401,
-     .level = 6,
      .since = "7.4.0",
      .summary = "Sets the time to live of fields, in seconds",
      .syntax = "key seconds [NX | XX | GT | LT] FIELDS {numfields:integer field...}",
@@ -464,7 +452,6 @@ static const struct command_row rows[] = {
      LIKE_HEXPIRE},
     {.name = WITH_DEFAULTS("hexpireat"),
      .number = 2402,
-     .level = 6,
      .since = "7.4.0",
      .summary = "Sets when fields expire, in Unix seconds",
      .syntax = "key unix-time-seconds [NX | XX | GT | LT] FIELDS {numfields:integer field...}",
@@ -472,7 +459,6 @@ static const struct command_row rows[] = {
      LIKE_HEXPIRE},
     {.name = WITH_DEFAULTS("hexpiretime"),
      .number = 2403,
-     .level = 6,
      .flags = ROW_READS | ROW_FAST,
      .since = "7.4.0",
      .summary = "Returns when fields expire, in Unix seconds",
@@ -480,7 +466,6 @@ static const struct command_row rows[] = {
      LIKE_HTTL},
     {.name = WITH_DEFAULTS("hgetdel"),
      .number = 2404,
-     .level = 6,
      .arity = -5,
      .flags = ROW_WRITES | ROW_FAST,
      .traits = IS_REMOVAL,
@@ -493,7 +478,6 @@ static const struct command_row rows[] = {
      .execute = ON_SERVER(execute_hgetdel)},
     {.name = WITH_DEFAULTS("hgetex"),
      .number = 2405,
-     .level = 6,
      .arity = -5,
      .flags = ROW_WRITES | ROW_FAST,
      .key_uses = {"RW access update"},
@@ -506,7 +490,6 @@ static const struct command_row rows[] = {
      .execute = ON_SERVER(execute_hgetex)},
     {.name = WITH_DEFAULTS("hpersist"),
      .number = 2406,
-     .level = 6,
      .arity = -5,
      .flags = ROW_WRITES | ROW_FAST,
      .key_uses = {"RW update"},
@@ -517,14 +500,12 @@ static const struct command_row rows[] = {
      .execute = ON_SERVER(execute_hpersist)},
     {.name = WITH_DEFAULTS("hpexpire"),
      .number = 2407,
-     .level = 6,
      .since = "7.4.0",
      .summary = "Sets the time to live of fields, in milliseconds",
      .syntax = "key milliseconds [NX | XX | GT | LT] FIELDS {numfields:integer field...}",
      LIKE_HEXPIRE},
     {.name = WITH_DEFAULTS("hpexpireat"),
      .number = 2408,
-     .level = 6,
      .since = "7.4.0",
      .summary = "Sets when fields expire, in Unix milliseconds",
      .syntax = "key unix-time-milliseconds [NX | XX | GT | LT] FIELDS {numfields:integer field...}",
@@ -532,7 +513,6 @@ static const struct command_row rows[] = {
      LIKE_HEXPIRE},
     {.name = WITH_DEFAULTS("hpexpiretime"),
      .number = 2409,
-     .level = 6,
      .flags = ROW_READS | ROW_FAST,
      .since = "7.4.0",
      .summary = "Returns when fields expire, in Unix milliseconds",
@@ -540,15 +520,13 @@ static const struct command_row rows[] = {
      LIKE_HTTL},
     {.name = WITH_DEFAULTS("hpttl"),
      .number = 2410,
-     .level = 6,
      .flags = ROW_READS | ROW_FAST | ROW_USES_TIME,
      .since = "7.4.0",
      .summary = "Returns the time to live of fields, in milliseconds",
      LIKE_HTTL},
     {.name = WITH_DEFAULTS("hsetex"),
      .number = 2411,
-     .level = 6,
-     .newer = {.number = 2413, .level = 7, .is_needed = field_request_has_key_condition},
+     .newer = {.number = 2413},
      .arity = -6,
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_FAST,
      .key_uses = {"RW update"},
@@ -562,7 +540,6 @@ static const struct command_row rows[] = {
      .execute = ON_SERVER(execute_hsetex)},
     {.name = WITH_DEFAULTS("httl"),
      .number = 2412,
-     .level = 6,
      .flags = ROW_READS | ROW_FAST | ROW_USES_TIME,
      .since = "7.4.0",
      .summary = "Returns the time to live of fields, in seconds",

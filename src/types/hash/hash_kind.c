@@ -30,7 +30,6 @@ const struct value_kind hash_kind = {
     .group = "hash",
     .read_command = "hgetall",
     .read_arguments = "",
-    .level = LEVEL_COLLECTIONS,
     .event_class = EVENT_HASH,
     .shape = {.is_sorted = true,
               .has_values = true,

@@ -190,7 +190,6 @@ static void execute_pfmerge(struct store *store, struct reader *arguments, struc
 static const struct command_row rows[] = {
     {.name = WITH_DEFAULTS("pfadd"),
      .number = 2201,
-     .level = 6,
      .arity = -2,
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_FAST,
      .key_uses = {"RW insert"},
@@ -202,7 +201,6 @@ static const struct command_row rows[] = {
      .execute = ON_SERVER(execute_pfadd)},
     {.name = WITH_DEFAULTS("pfcount"),
      .number = 2202,
-     .level = 6,
      .arity = -2,
      .flags = ROW_READS,
      .since = "2.8.9",
@@ -212,7 +210,6 @@ static const struct command_row rows[] = {
      .execute = ON_SERVER(execute_pfcount)},
     {.name = WITH_DEFAULTS("pfmerge"),
      .number = 2203,
-     .level = 6,
      .arity = -2,
      .flags = ROW_WRITES | ROW_DENYOOM,
      .keys = {.first = 1, .last = -1, .step = 1},

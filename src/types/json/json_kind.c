@@ -41,7 +41,6 @@ const struct value_kind json_kind = {
     .group = "json",
     .read_command = "json.get",
     .read_arguments = "",
-    .level = LEVEL_MODULE_TYPES,
     .event_class = EVENT_MODULE,
     .shape = {.is_sorted = true, .has_values = true},
     .length = ON_SERVER(length),

@@ -22,7 +22,6 @@ const struct value_kind list_kind = {
     .group = "list",
     .read_command = "lrange",
     .read_arguments = " 0 -1",
-    .level = LEVEL_COLLECTIONS,
     .event_class = EVENT_LIST,
     .shape = {.has_large_elements = true, .is_awaited = true},
     .length = ON_SERVER(collection_length),

@@ -22,7 +22,6 @@ const struct value_kind set_kind = {
     .group = "set",
     .read_command = "smembers",
     .read_arguments = "",
-    .level = LEVEL_COLLECTIONS,
     .event_class = EVENT_SET,
     .shape = {.is_sorted = true, .has_members = true},
     .length = ON_SERVER(collection_length),

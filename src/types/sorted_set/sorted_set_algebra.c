@@ -61,27 +61,6 @@ static bool parse_aggregate(struct store *store, struct combination *combination
     return fail_syntax(store);
 }
 
-/* Whether the options have AGGREGATE COUNT. Keys may have these names, too. */
-static bool aggregates_count(struct reader arguments)
-{
-    int64_t keys = 0;
-    (void)number_parse(reader_sized(&arguments), &keys);
-    (void)take_arguments(&arguments, keys < 0 ? 0 : (uint64_t)keys);
-    while (arguments.left > 0) {
-        if (slice_is_word(reader_sized(&arguments), "aggregate") &&
-            slice_is_word(reader_sized(&arguments), "count")) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool stores_count(struct reader arguments)
-{
-    (void)reader_sized(&arguments); /* the destination */
-    return aggregates_count(arguments);
-}
-
 static bool parse_options(struct store *store, struct algebra *algebra, struct reader *arguments)
 {
     const bool is_counted = algebra->use == USE_COUNT;
@@ -280,7 +259,6 @@ static void execute(struct store *store, struct reader *arguments, struct reply 
 static const struct command_row rows[] = {
     {.name = WITH_DEFAULTS("zdiff"),
      .number = 801,
-     .level = LEVEL_COLLECTIONS,
      .arity = -3,
      .flags = ROW_READS | ROW_MOVABLE_KEYS,
      .key_count_at = 1,
@@ -293,7 +271,6 @@ static const struct command_row rows[] = {
      .variant = SET_DIFFERENCE},
     {.name = WITH_DEFAULTS("zdiffstore"),
      .number = 802,
-     .level = LEVEL_COLLECTIONS,
      .arity = -4,
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_MOVABLE_KEYS,
      .keys = {.first = 1, .last = 1, .step = 1},
@@ -309,8 +286,7 @@ static const struct command_row rows[] = {
      .variant = (int)SET_DIFFERENCE | USE_STORE},
     {.name = WITH_DEFAULTS("zinter"),
      .number = 803,
-     .level = LEVEL_COLLECTIONS,
-     .newer = {.number = 808, .level = 8, .is_needed = aggregates_count},
+     .newer = {.number = 808},
      .arity = -3,
      .flags = ROW_READS | ROW_MOVABLE_KEYS,
      .key_count_at = 1,
@@ -324,7 +300,6 @@ static const struct command_row rows[] = {
      .variant = SET_INTERSECTION},
     {.name = WITH_DEFAULTS("zintercard"),
      .number = 804,
-     .level = LEVEL_COLLECTIONS,
      .arity = -3,
      .flags = ROW_READS | ROW_MOVABLE_KEYS,
      .key_count_at = 1,
@@ -336,8 +311,7 @@ static const struct command_row rows[] = {
      .variant = (int)SET_INTERSECTION | USE_COUNT},
     {.name = WITH_DEFAULTS("zinterstore"),
      .number = 805,
-     .level = LEVEL_COLLECTIONS,
-     .newer = {.number = 809, .level = 8, .is_needed = stores_count},
+     .newer = {.number = 809},
      .arity = -4,
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_MOVABLE_KEYS,
      .keys = {.first = 1, .last = 1, .step = 1},
@@ -354,8 +328,7 @@ static const struct command_row rows[] = {
      .variant = (int)SET_INTERSECTION | USE_STORE},
     {.name = WITH_DEFAULTS("zunion"),
      .number = 806,
-     .level = LEVEL_COLLECTIONS,
-     .newer = {.number = 810, .level = 8, .is_needed = aggregates_count},
+     .newer = {.number = 810},
      .arity = -3,
      .flags = ROW_READS | ROW_MOVABLE_KEYS,
      .key_count_at = 1,
@@ -368,8 +341,7 @@ static const struct command_row rows[] = {
      .variant = SET_UNION},
     {.name = WITH_DEFAULTS("zunionstore"),
      .number = 807,
-     .level = LEVEL_COLLECTIONS,
-     .newer = {.number = 811, .level = 8, .is_needed = stores_count},
+     .newer = {.number = 811},
      .arity = -4,
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_MOVABLE_KEYS,
      .keys = {.first = 1, .last = 1, .step = 1},

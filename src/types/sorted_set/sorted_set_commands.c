@@ -282,11 +282,6 @@ static void execute_zmscore(struct store *store, struct reader *arguments, struc
     }
 }
 
-static bool has_rank_option(struct reader arguments)
-{
-    return reader_count_sized(arguments) > 2;
-}
-
 static bool parse_rank_option(struct store *store, struct reader *arguments)
 {
     if (reader_count_sized(*arguments) > 1) {
@@ -353,7 +348,6 @@ static bool members_have_plain_scores(struct reader arguments)
 static const struct command_row rows[] = {
     {.name = WITH_DEFAULTS("zadd"),
      .number = 501,
-     .level = LEVEL_COLLECTIONS,
      .arity = -4,
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_FAST,
      .key_uses = {"RW update"},
@@ -365,7 +359,6 @@ static const struct command_row rows[] = {
      .execute = ON_SERVER(execute_zadd)},
     {.name = WITH_DEFAULTS("zcard"),
      .number = 502,
-     .level = LEVEL_COLLECTIONS,
      .arity = 2,
      .flags = ROW_READS | ROW_FAST,
      .key_uses = {"RO"},
@@ -377,7 +370,6 @@ static const struct command_row rows[] = {
      .variant = TYPE_SORTED_SET},
     {.name = WITH_DEFAULTS("zincrby"),
      .number = 503,
-     .level = LEVEL_COLLECTIONS,
      .arity = 4,
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_FAST,
      .verbatim = {.emit = ON_SERVER(verbatim_call), .accepts = members_have_plain_scores},
@@ -389,7 +381,6 @@ static const struct command_row rows[] = {
      .execute = ON_SERVER(execute_zincrby)},
     {.name = WITH_DEFAULTS("zmpop"),
      .number = 504,
-     .level = LEVEL_COLLECTIONS,
      .arity = -4,
      .flags = ROW_WRITES | ROW_MOVABLE_KEYS,
      .key_count_at = 1,
@@ -403,7 +394,6 @@ static const struct command_row rows[] = {
      .execute = ON_SERVER(execute_zmpop)},
     {.name = WITH_DEFAULTS("zmscore"),
      .number = 505,
-     .level = LEVEL_COLLECTIONS,
      .arity = -3,
      .flags = ROW_READS | ROW_FAST,
      .since = "6.2.0",
@@ -413,7 +403,6 @@ static const struct command_row rows[] = {
      .execute = ON_SERVER(execute_zmscore)},
     {.name = WITH_DEFAULTS("zpopmax"),
      .number = 506,
-     .level = LEVEL_COLLECTIONS,
      .arity = -2,
      .flags = ROW_WRITES | ROW_FAST,
      .traits = REMOVES_SCATTERED,
@@ -427,7 +416,6 @@ static const struct command_row rows[] = {
      .variant = FROM_HIGHEST},
     {.name = WITH_DEFAULTS("zpopmin"),
      .number = 507,
-     .level = LEVEL_COLLECTIONS,
      .arity = -2,
      .flags = ROW_WRITES | ROW_FAST,
      .traits = REMOVES_SCATTERED,
@@ -441,7 +429,6 @@ static const struct command_row rows[] = {
      .variant = FROM_LOWEST},
     {.name = WITH_DEFAULTS("zrandmember"),
      .number = 508,
-     .level = LEVEL_COLLECTIONS,
      .arity = -2,
      .flags = ROW_READS | ROW_USES_RANDOM,
      .since = "6.2.0",
@@ -451,8 +438,7 @@ static const struct command_row rows[] = {
      .execute = ON_SERVER(execute_zrandmember)},
     {.name = WITH_DEFAULTS("zrank"),
      .number = 509,
-     .level = LEVEL_COLLECTIONS,
-     .newer = {.number = 513, .level = 7, .is_needed = has_rank_option},
+     .newer = {.number = 513},
      .arity = -3,
      .flags = ROW_READS | ROW_FAST,
      .since = "2.0.0",
@@ -463,7 +449,6 @@ static const struct command_row rows[] = {
      .variant = FROM_LOWEST},
     {.name = WITH_DEFAULTS("zrem"),
      .number = 510,
-     .level = LEVEL_COLLECTIONS,
      .arity = -3,
      .flags = ROW_WRITES | ROW_FAST,
      .traits = IS_REMOVAL,
@@ -476,8 +461,7 @@ static const struct command_row rows[] = {
      .execute = ON_SERVER(execute_zrem)},
     {.name = WITH_DEFAULTS("zrevrank"),
      .number = 511,
-     .level = LEVEL_COLLECTIONS,
-     .newer = {.number = 514, .level = 7, .is_needed = has_rank_option},
+     .newer = {.number = 514},
      .arity = -3,
      .flags = ROW_READS | ROW_FAST,
      .since = "2.0.0",
@@ -488,7 +472,6 @@ static const struct command_row rows[] = {
      .variant = FROM_HIGHEST},
     {.name = WITH_DEFAULTS("zscore"),
      .number = 512,
-     .level = LEVEL_COLLECTIONS,
      .arity = 3,
      .flags = ROW_READS | ROW_FAST,
      .since = "1.2.0",

@@ -28,7 +28,6 @@ const struct value_kind sorted_set_kind = {
     .group = "sorted-set",
     .read_command = "zrange",
     .read_arguments = " 0 -1 withscores",
-    .level = LEVEL_COLLECTIONS,
     .event_class = EVENT_SORTED_SET,
     .shape = {.is_sorted = true,
               .has_members = true,

@@ -218,8 +218,8 @@ bool check_trim_options(struct store *store, struct trim_options *options)
 
 /* ---- which requests need newer calls ---- */
 
-/* Returns the first word of XADD or XTRIM that is not an option of Redis 7.0, or an empty slice. */
-static struct slice first_newer_word(struct reader arguments, bool skips_references)
+/* The producer is the first word that is no other option. */
+bool xadd_has_producer(struct reader arguments)
 {
     bool is_value = true; /* The first one is the key. */
     while (arguments.left > 0) {
@@ -229,45 +229,8 @@ static struct slice first_newer_word(struct reader arguments, bool skips_referen
         } else if (slice_is_word(word, "maxlen") || slice_is_word(word, "minid") ||
                    slice_is_word(word, "limit")) {
             is_value = true;
-        } else if (!slice_is_word(word, "nomkstream") &&
-                   (!skips_references || references_of(word) == REFERENCES_UNSAID)) {
-            return word;
-        }
-    }
-    return slice_of_string("");
-}
-
-bool trim_has_references(struct reader arguments)
-{
-    return references_of(first_newer_word(arguments, false)) != REFERENCES_UNSAID;
-}
-
-bool xadd_has_producer(struct reader arguments)
-{
-    const struct slice word = first_newer_word(arguments, true);
-    return slice_is_word(word, "idmp") || slice_is_word(word, "idmpauto");
-}
-
-bool xreadgroup_has_claim(struct reader arguments)
-{
-    while (arguments.left > 0) {
-        const struct slice word = reader_sized(&arguments);
-        if (slice_is_word(word, "claim") || slice_is_word(word, "streams")) {
-            return slice_is_word(word, "claim");
-        }
-        if (slice_is_word(word, "group")) {
-            (void)reader_sized(&arguments);
-            (void)reader_sized(&arguments);
-        }
-    }
-    return false;
-}
-
-bool xread_has_last(struct reader arguments)
-{
-    while (arguments.left > 0) {
-        if (slice_is_word(reader_sized(&arguments), "+")) {
-            return true;
+        } else if (!slice_is_word(word, "nomkstream") && references_of(word) == REFERENCES_UNSAID) {
+            return slice_is_word(word, "idmp") || slice_is_word(word, "idmpauto");
         }
     }
     return false;

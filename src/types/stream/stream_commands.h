@@ -66,11 +66,8 @@ uint64_t trim_work(const struct stream *stream, const struct trim_options *optio
 uint64_t trim_entries(struct store *store, struct stream *stream,
                       const struct trim_options *options);
 
-/* Whether the arguments of XADD or XTRIM, XREAD, and XREADGROUP need the command's newer call. */
-bool trim_has_references(struct reader arguments);
-bool xadd_has_producer(struct reader arguments); /* IDMP or IDMPAUTO */
-bool xread_has_last(struct reader arguments);
-bool xreadgroup_has_claim(struct reader arguments);
+/* Whether XADD has IDMP or IDMPAUTO, which need its third call number. */
+bool xadd_has_producer(struct reader arguments);
 
 /* As stream_read and stream_open. If the key has another type, the reply gets an error. */
 bool read_stream(struct store *store, struct slice key, struct stream *ret_stream);

@@ -29,7 +29,6 @@ const struct value_kind stream_kind = {
     .group = "stream",
     .read_command = "xrange",
     .read_arguments = " - +",
-    .level = LEVEL_COLLECTIONS,
     .event_class = EVENT_STREAM,
     .shape = {.is_sorted = true,
               .has_values = true,

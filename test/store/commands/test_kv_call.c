@@ -303,7 +303,6 @@ static void rows_are_sorted_and_found_by_their_number(void **state)
     const struct command_row *row;
     for (; (row = call_at(count)) != NULL; count++) {
         assert_ptr_equal(call_row(row->number), row);
-        assert_true(row->level >= 3);
         assert_non_null(row->execute);
     }
     assert_true(count >= 100);

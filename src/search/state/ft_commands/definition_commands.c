@@ -11,7 +11,6 @@
 #include "search/state/definitions/schema.h"
 #include "search/state/definitions/shared_catalog.h"
 #include "search/state/ft_commands/catalog_change.h"
-#include "search/state/ft_commands/newer_options.h"
 #include "search/state/ft_commands/synonym_commands.h"
 #include "search/state/merge/search_parts.h"
 #include "search/state/source.h"
@@ -279,7 +278,7 @@ static void execute_delete_alias(struct store *store, struct reader *arguments, 
     "{identifier [AS attribute] {TAG | NUMERIC | TEXT | GEO | VECTOR algorithm} [option...]}..."
 
 /* What a command and its variants have in common. */
-#define OF_SEARCH .group = "search", .level = LEVEL_SEARCH, .since = "2.0.0"
+#define OF_SEARCH .group = "search", .since = "2.0.0"
 /* It begins a batch, so that SKIPINITIALSCAN skips what the pipeline has written before. */
 #define CREATES                                                                                    \
     OF_SEARCH, .arity = -5, .flags = ROW_WRITES | ROW_DENYOOM | ROW_BEGINS_BATCH,                  \
@@ -309,7 +308,7 @@ static void execute_delete_alias(struct store *store, struct reader *arguments, 
 #define DELETES_ALIAS                                                                              \
     OF_SEARCH, .arity = 2, .flags = ROW_WRITES, .traits = USES_USER, .complexity = "O(1)",         \
         .syntax = "alias", .execute = ON_SERVER(execute_delete_alias)
-#define OF_SYNONYMS .group = "search", .level = LEVEL_SYNONYMS, .traits = USES_USER
+#define OF_SYNONYMS .group = "search", .traits = USES_USER
 
 static const struct command_row rows[] = {
     {.name = "ft._aliasaddifnx",
@@ -330,7 +329,7 @@ static const struct command_row rows[] = {
      ALTERS},
     {.name = "ft._createifnx",
      .number = 4604,
-     .newer = {.number = 4618, .level = LEVEL_CHINESE, .is_needed = create_has_newer_option},
+     .newer = {.number = 4618},
      .newest = {.number = 4631, .level = LEVEL_EXACT_JSON},
      .summary = "Creates an index, unless it exists",
      .variant = IS_IDEMPOTENT,
@@ -384,7 +383,7 @@ static const struct command_row rows[] = {
      ALTERS},
     {.name = "ft.create",
      .number = 4612,
-     .newer = {.number = 4619, .level = LEVEL_CHINESE, .is_needed = create_has_newer_option},
+     .newer = {.number = 4619},
      .newest = {.number = 4633, .level = LEVEL_EXACT_JSON},
      .summary = "Creates an index of hashes or JSON documents",
      CREATES},
@@ -424,7 +423,6 @@ static const struct command_row rows[] = {
      OF_SYNONYMS},
     {.name = "kv.indexes",
      .number = 4690,
-     .level = LEVEL_SEARCH,
      .arity = 1,
      .flags = ROW_READS | ROW_ADMIN | ROW_NOSCRIPT,
      .group = "server",

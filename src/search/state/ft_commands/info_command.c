@@ -353,7 +353,6 @@ static void execute_tagvals(struct store *store, struct reader *arguments, struc
 static const struct command_row rows[] = {
     {.name = "ft.info",
      .number = 4900,
-     .level = LEVEL_SEARCH,
      .arity = 2,
      .flags = ROW_READS,
      .traits = READS_INDEX | TAKES_PARTIAL_INDEX | USES_USER | USES_PROTOCOL,
@@ -365,7 +364,6 @@ static const struct command_row rows[] = {
      .execute = ON_SERVER(execute_info)},
     {.name = "ft.tagvals",
      .number = 4901,
-     .level = LEVEL_SEARCH,
      .arity = 3,
      .flags = ROW_READS,
      .traits = READS_INDEX | USES_USER,

@@ -94,7 +94,6 @@ const struct value_kind suggestions_kind = {
     .group = "suggestion",
     .read_command = "ft.sugget",
     .read_arguments = " \"\" max 1000000",
-    .level = LEVEL_SUGGESTIONS,
     .shape = {.is_sorted = true, .has_values = true, .second_tree = SECOND_TREE_INDEX},
     .length = ON_SERVER(collection_length),
     .check_index = ON_SERVER(summaries_check),
