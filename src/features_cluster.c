@@ -115,7 +115,12 @@ bool features_are_rebuilding(const struct kvapp_node *node, uint64_t id)
 
 static bool takes(const struct cluster_feature *feature, uint8_t type)
 {
-    return type != 0 && memchr(feature->messages, type, sizeof feature->messages) != NULL;
+    for (size_t i = 0; i < FEATURE_MESSAGES_MAX && feature->messages[i] != 0; i++) {
+        if (feature->messages[i] == type) {
+            return true;
+        }
+    }
+    return false;
 }
 
 bool features_accept_message(uint8_t type)
