@@ -1,4 +1,4 @@
-#include "cluster/waits/stream_ends.h"
+#include "cluster/waits/stream_waits.h"
 
 #include "base/assert.h"
 #include "base/limits.h"

@@ -6,7 +6,6 @@
 #include "cluster/interface/submit.h"
 #include "cluster/node.h"
 #include "cluster/reads/reads.h"
-#include "cluster/waits/stream_ends.h"
 #include "cluster/waits/waits.h"
 #include "store/commands/call.h"
 #include "store/commands/waits.h"

@@ -14,6 +14,7 @@
 #ifndef CLUSTER_WAITS_STREAM_WAITS_H
 #define CLUSTER_WAITS_STREAM_WAITS_H
 
+#include "base/bytes.h"
 #include "base/hash_table.h"
 #include "base/heap.h"
 #include "cluster/requests/request.h"
@@ -65,5 +66,23 @@ void stream_waits_step(struct kvapp_node *node);
 uint64_t stream_waits_next_ms(const struct stream_waits *waits);
 
 void stream_waits_stop(struct stream_waits *waits);
+
+/* ---- stream_ends.c ---- */
+
+/*
+ * In an XREAD, "$" stands for the last id of a stream. A server that is far behind does not know
+ * it, and asks the leader for the last entry of each such stream. Entries that are added later have
+ * higher ids than this one.
+ */
+
+/* Encodes the read that asks for these entries. Returns false if the XREAD has no "$". */
+bool stream_ends_ask(struct slice xread, struct buf *ret_read);
+
+/* Whether that read is small enough to be forwarded. */
+bool stream_ends_fit_request(struct slice read);
+
+/* Replaces each "$" of the XREAD by the id in `replies`, the data of the reply to that read. A "$"
+ * is left unchanged if its key has another type. */
+void stream_ends_fix(struct buf *xread, struct slice replies);
 
 #endif
