@@ -9,8 +9,7 @@ import copy
 import os
 import struct
 
-import released  # puts test/lib into the path
-from released import binary_of, case_with_last
+from released import binary_of, case_with_last  # puts test/lib into the path
 
 import native
 import resp
