@@ -62,6 +62,19 @@ part = {'include_directories': inc, 'implicit_include_directories': false}
 # Lets the linker drop what the client library does not use.
 sections = ['-ffunction-sections', '-fdata-sections']
 
+# The features of the server, as in src/feature_list.h.
+features = [
+    'types',
+    'redis',
+    'etcd',
+    'shards',
+    'search',
+    'scripts',
+    'console',
+]
+
+# Each feature's meson.build adds its libraries. The tools and the simulator use all of them.
+libs_of_feature = {}
 foreach name : [
     'base', 'io', 'raft', 'log', 'store', 'wire', 'config', 'cluster', 'server', 'native',
     'types', 'redis', 'etcd', 'shards', 'search', 'scripts', 'console',
@@ -73,31 +86,42 @@ endforeach
 # These two bind the core to the features. They are always optimized, so that the compiler drops what
 # they do not use of a feature.h, and the linker does not look for it.
 features_store_lib = static_library('features_store', 'src/features_store.c', c_args: ['-O2'] + sections, kwargs: part)
-features_server_lib = static_library('features_server', 'src/features_cluster.c', 'src/features_server.c', c_args: '-O2', kwargs: part)
+features_server_lib = static_library('features_server', 'src/features_server.c', c_args: '-O2', kwargs: part)
 
 # The state machine with the deterministic code of all features.
 state_libs = [
     features_store_lib, store_lib,
     types_lib, redis_state_lib, etcd_state_lib, search_state_lib, scripts_state_lib,
 ]
-server_libs = state_libs + [
-    features_server_lib,
-    base_lib, io_lib, raft_lib, log_lib, wire_lib, option_table_lib, cluster_lib, server_lib,
-    native_lib, redis_lib, etcd_lib, shards_lib, search_lib, console_lib,
+core_libs = [
+    base_lib, io_lib, raft_lib, log_lib, store_lib, wire_lib, option_table_lib, cluster_lib, server_lib,
+    native_lib,
 ]
+server_libs = core_libs + [features_store_lib, features_server_lib]
+foreach name : features
+    server_libs += libs_of_feature[name]
+endforeach
+all_feature_libs = []
+foreach name, libs : libs_of_feature
+    all_feature_libs += libs
+endforeach
 base = declare_dependency(link_with: base_lib, include_directories: inc)
 io = declare_dependency(link_with: io_lib, dependencies: [base, libuv, liburing, openssl, threads])
 raft = declare_dependency(link_with: raft_lib, dependencies: base)
 log = declare_dependency(link_with: log_lib, dependencies: io)
-server = declare_dependency(link_with: [server_libs, scripts_lib], dependencies: [io, math, nghttp2, zlib])
+server = declare_dependency(link_with: [server_libs, all_feature_libs], dependencies: [io, math, nghttp2, zlib])
 state = declare_dependency(link_with: state_libs, dependencies: [base, math])
 wire = declare_dependency(link_with: wire_lib, dependencies: [raft, log, state])
 client = declare_dependency(link_with: client_lib, dependencies: [state, wire, io])
 
 # Objects, unlike link_whole, do not bring the dependencies of their libraries.
-library_objects = [scripts_lib.extract_objects(scripts_sources)]
+library_objects = []
 foreach each : server_libs + client_lib
-    library_objects += each.extract_all_objects(recursive: false)
+    if each.name() == 'scripts' # without lua_wrap_sources
+        library_objects += each.extract_objects(scripts_sources)
+    else
+        library_objects += each.extract_all_objects(recursive: false)
+    endif
 endforeach
 
 # What other programs link: what the public headers mark as KVAPP_PUBLIC, and nothing else. Until 1.0 the

@@ -1,9 +1,11 @@
-/* Calls the features' hooks for the server: server/feature.h and server/route.h. */
+/* Calls the features' hooks: server/feature.h, server/route.h and cluster/feature.h. */
 #include "base/amounts.h"
+#include "cluster/interface/submit.h"
 #include "cluster/node.h"
 #include "feature_list.h"
 #include "server/feature.h"
 #include "store/commands/command_table.h"
+#include "wire/native_frames/frame.h"
 
 #define ADDRESS(name) &name##_feature,
 static const struct feature *const features[] = {FEATURES(ADDRESS)};
@@ -16,6 +18,25 @@ static const struct feature *const features[] = {FEATURES(ADDRESS)};
             }                                                                                      \
         }                                                                                          \
     } while (0)
+
+/* For a hook that at most one feature has. If none has it, the next statement runs. */
+#define RETURN_FIRST(hook, ...)                                                                    \
+    FOR_EACH_FEATURE (i) {                                                                         \
+        if (features[i]->hook != NULL) {                                                           \
+            return features[i]->hook(__VA_ARGS__);                                                 \
+        }                                                                                          \
+    }
+
+/* Whether the hook of some feature returns `result`. Later features are then not asked. */
+#define SOME_RETURNS(result, hook, ...)                                                            \
+    ({                                                                                             \
+        bool has = false;                                                                          \
+        FOR_EACH_FEATURE (i) {                                                                     \
+            has =                                                                                  \
+                has || (features[i]->hook != NULL && features[i]->hook(__VA_ARGS__) == (result));  \
+        }                                                                                          \
+        has;                                                                                       \
+    })
 
 /* ---- the server's life ---- */
 
@@ -45,12 +66,7 @@ void features_close(struct kvapp_node *node)
 
 bool features_are_closed(const struct kvapp_node *node)
 {
-    FOR_EACH_FEATURE (i) {
-        if (features[i]->is_closed != NULL && !features[i]->is_closed(node)) {
-            return false;
-        }
-    }
-    return true;
+    return !SOME_RETURNS(false, is_closed, node);
 }
 
 /* ---- the turn ---- */
@@ -155,13 +171,7 @@ void route_refresh(struct shards *shards)
 bool route_admit(const struct shards *shards, const struct command *command, unsigned addressed,
                  struct shard_refusal *ret_refusal)
 {
-    FOR_EACH_FEATURE (i) {
-        if (features[i]->route.admit != NULL &&
-            !features[i]->route.admit(shards, command, addressed, ret_refusal)) {
-            return false;
-        }
-    }
-    return true;
+    return !SOME_RETURNS(false, route.admit, shards, command, addressed, ret_refusal);
 }
 
 void route_explain_move(struct shards *shards, struct shard_refusal *ret_refusal)
@@ -173,13 +183,7 @@ void route_explain_move(struct shards *shards, struct shard_refusal *ret_refusal
 bool route_submit(struct client_connection *connection, const struct request *request,
                   const struct command *command, struct slice bytes)
 {
-    FOR_EACH_FEATURE (i) {
-        if (features[i]->route.submit != NULL &&
-            features[i]->route.submit(connection, request, command, bytes)) {
-            return true;
-        }
-    }
-    return false;
+    return SOME_RETURNS(true, route.submit, connection, request, command, bytes);
 }
 
 void route_submit_own(struct shards *shards, struct request request, const struct command *command)
@@ -195,22 +199,12 @@ void route_submit_own(struct shards *shards, struct request request, const struc
 
 bool features_check_own_users(const struct map *map)
 {
-    FOR_EACH_FEATURE (i) {
-        if (features[i]->checks_own_users != NULL && features[i]->checks_own_users(map)) {
-            return true;
-        }
-    }
-    return false;
+    return SOME_RETURNS(true, checks_own_users, map);
 }
 
 bool features_have_own_user(const struct map *map, struct slice name)
 {
-    FOR_EACH_FEATURE (i) {
-        if (features[i]->has_own_user != NULL && features[i]->has_own_user(map, name)) {
-            return true;
-        }
-    }
-    return false;
+    return SOME_RETURNS(true, has_own_user, map, name);
 }
 
 /* ---- monitoring ---- */
@@ -242,4 +236,176 @@ size_t features_client_memory(const struct front *front)
         size += features[i]->client_memory == NULL ? 0 : features[i]->client_memory(front);
     }
     return size;
+}
+
+/* ---- the cluster: the log ---- */
+
+void features_stage(struct kvapp_node *node)
+{
+    CALL_EACH(cluster.stage, node);
+}
+
+bool features_delay_apply(const struct kvapp_node *node)
+{
+    return SOME_RETURNS(true, cluster.delays_apply, node);
+}
+
+bool features_have_runner(void)
+{
+    FOR_EACH_FEATURE (i) {
+        if (features[i]->cluster.runner.run != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+uint64_t features_run_scripts(struct kvapp_node *node, uint64_t first, uint64_t time_ms,
+                              uint64_t room)
+{
+    RETURN_FIRST(cluster.runner.run, node, first, time_ms, room);
+    return 0;
+}
+
+bool features_may_continue_scripts(const struct kvapp_node *node)
+{
+    RETURN_FIRST(cluster.runner.may_continue, node);
+    return false;
+}
+
+void features_cancel_scripts(struct kvapp_node *node)
+{
+    CALL_EACH(cluster.runner.cancel, node);
+}
+
+void features_kill_script(const struct request *request, struct slice command)
+{
+    CALL_EACH(cluster.runner.kill, request, command);
+}
+
+bool features_are_busy_with_scripts(const struct kvapp_node *node)
+{
+    RETURN_FIRST(cluster.runner.is_busy, node);
+    return false;
+}
+
+bool features_share_state(const struct kvapp_node *node)
+{
+    RETURN_FIRST(cluster.runner.shares_state, node);
+    return false;
+}
+
+/* ---- the cluster: reads ---- */
+
+bool features_claim_read(const struct command *command)
+{
+    RETURN_FIRST(cluster.claims_read, command);
+    return false;
+}
+
+bool features_take_read(struct kvapp_node *node, const struct request *request, struct slice bytes,
+                        const struct command *command)
+{
+    RETURN_FIRST(cluster.take_read, node, request, bytes, command);
+    return false;
+}
+
+uint64_t features_read_memory(const struct kvapp_node *node)
+{
+    RETURN_FIRST(cluster.read_memory, node);
+    return 0;
+}
+
+bool features_are_rebuilding(const struct kvapp_node *node, uint64_t id)
+{
+    RETURN_FIRST(cluster.is_rebuilding, node, id);
+    return false;
+}
+
+/* ---- the cluster: other servers ---- */
+
+static bool takes(const struct cluster_feature *feature, uint8_t type)
+{
+    for (size_t i = 0; i < FEATURE_MESSAGES_MAX && feature->messages[i] != 0; i++) {
+        if (feature->messages[i] == type) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool features_accept_message(uint8_t type)
+{
+    FOR_EACH_FEATURE (i) {
+        if (takes(&features[i]->cluster, type)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int features_take_message(struct front *front, uint64_t from, const struct frame *frame)
+{
+    FOR_EACH_FEATURE (i) {
+        if (features[i]->cluster.take_message != NULL &&
+            takes(&features[i]->cluster, frame->type)) {
+            return features[i]->cluster.take_message(front, from, frame);
+        }
+    }
+    return KV_ERR_MALFORMED;
+}
+
+void features_on_peer_connected(struct front *front, uint64_t id)
+{
+    CALL_EACH(cluster.on_peer_connected, front, id);
+}
+
+void features_on_peer_disconnected(struct front *front, uint64_t id)
+{
+    CALL_EACH(cluster.on_peer_disconnected, front, id);
+}
+
+void features_on_peer_lost(struct front *front, uint64_t id)
+{
+    CALL_EACH(cluster.on_peer_lost, front, id);
+}
+
+bool features_take_link(struct kvapp_node *node, struct io_stream *stream, struct slice hello)
+{
+    FOR_EACH_FEATURE (i) {
+        if (features[i]->cluster.take_link != NULL) {
+            features[i]->cluster.take_link(node, stream, hello);
+            return true;
+        }
+    }
+    return false;
+}
+
+const struct shard_directory *features_shard_directory(const struct kvapp_node *node)
+{
+    RETURN_FIRST(cluster.shard_directory, node);
+    return NULL;
+}
+
+/* ---- the cluster: health ---- */
+
+bool features_check_health(const struct kvapp_node *node, struct health *health)
+{
+    bool serves = true;
+    FOR_EACH_FEATURE (i) {
+        if (features[i]->cluster.check_health != NULL) {
+            serves &= features[i]->cluster.check_health(node, health);
+        }
+    }
+    return serves;
+}
+
+void features_check_private_health(const struct kvapp_node *node, struct health *health)
+{
+    CALL_EACH(cluster.check_private_health, node, health);
+}
+
+void features_watch_health(const struct kvapp_node *node)
+{
+    CALL_EACH(cluster.watch_health, node);
 }

@@ -27,6 +27,23 @@ binaries = ['--kvapp', kvapp, '--release', meson.project_source_root() / 'build'
 foreach name, room : {'base': base, 'io': io, 'raft': raft, 'log': log}
     executable('room_' + name, 'room.c', dependencies: room.as_link_whole())
 endforeach
+core_features_lib = static_library(
+    'core_features',
+    '../src/features_store.c', '../src/features_server.c',
+    c_args: ['-DKVAPP_CORE_ONLY', '-O2'],
+    kwargs: part,
+)
+executable('room_core', 'room.c', link_whole: [core_libs, core_features_lib])
+foreach name, others : {
+    'types': [], 'redis': ['types'], 'etcd': [], 'shards': ['types', 'redis'],
+    'search': ['types', 'redis', 'shards'], 'scripts': ['types', 'redis', 'shards', 'search'],
+}
+    libs = core_libs + core_features_lib
+    foreach other : others
+        libs += libs_of_feature[other]
+    endforeach
+    executable('room_' + name, 'room.c', link_whole: libs_of_feature[name], link_with: libs)
+endforeach
 
 # For lib/table_requests.py. The generator has tiny limits, or it would draw values of hundreds of MiB.
 executable(

@@ -1,6 +1,6 @@
 /*
  * What a feature adds to replication: a part of `struct feature` (server/feature.h).
- * src/features_cluster.c defines the functions below, through which the core calls these hooks.
+ * src/features_server.c defines the functions below, through which the core calls these hooks.
  */
 #ifndef CLUSTER_FEATURE_H
 #define CLUSTER_FEATURE_H

@@ -12,10 +12,7 @@
 
 static const struct store_feature console_store_feature = {};
 
-static const struct cluster_feature console_cluster_feature = {};
-
 static const struct feature console_feature = {
-    .cluster = &console_cluster_feature,
     .init = console_site_init,
     .done = console_site_done,
     .parts = {{AFTER_ACTIVITY, .step = history_step}},

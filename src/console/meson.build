@@ -37,3 +37,4 @@ console_lib = static_library(
     override_options: cold_options,
     kwargs: part,
 )
+libs_of_feature += {'console': [console_lib]}

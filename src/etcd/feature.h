@@ -19,14 +19,10 @@ static const struct store_feature etcd_store_feature = {
     .databases = &etcd_databases,
 };
 
-static const struct cluster_feature etcd_cluster_feature = {
-    .stage = etcd_duties_stage,
-    .messages = {FRAME_RENEW_REQUEST, FRAME_RENEW_RESPONSE, FRAME_RENEWAL_SET},
-    .take_message = renewals_take_frame,
-};
-
 static const struct feature etcd_feature = {
-    .cluster = &etcd_cluster_feature,
+    .cluster = {.stage = etcd_duties_stage,
+                .messages = {FRAME_RENEW_REQUEST, FRAME_RENEW_RESPONSE, FRAME_RENEWAL_SET},
+                .take_message = renewals_take_frame},
     .init = etcd_front_init,
     .done = etcd_front_done,
     .parts = {{AFTER_SNAPSHOT, .step = etcd_duties_step, .wake_us = etcd_duties_next_us},

@@ -85,3 +85,4 @@ etcd_lib = static_library(
     dependencies: [nghttp2, openssl, zlib],
     kwargs: part,
 )
+libs_of_feature += {'etcd': [etcd_state_lib, etcd_lib]}

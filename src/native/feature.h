@@ -10,10 +10,7 @@
 
 static const struct store_feature native_store_feature = {};
 
-static const struct cluster_feature native_cluster_feature = {};
-
 static const struct feature native_feature = {
-    .cluster = &native_cluster_feature,
     .init = native_init,
     .done = native_done,
     .parts = {{BEFORE_SNAPSHOT, .step = backups_step}, {BEFORE_SNAPSHOT, .step = log_slots_step}},

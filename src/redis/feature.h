@@ -12,20 +12,16 @@
 
 static const struct store_feature redis_store_feature = {};
 
-static const struct cluster_feature redis_cluster_feature = {
-    .messages = {FRAME_SUBSCRIPTIONS, FRAME_PUBLICATION, FRAME_PUBSUB_PROGRESS},
-    .take_message = pubsub_peers_take_message,
-    .on_peer_connected = pubsub_peers_connected,
-    .on_peer_disconnected = pubsub_peers_disconnected,
-    .on_peer_lost = pubsub_peers_lost,
-    .check_private_health = replication_check_health,
-};
-
 extern statistics_rows_fn *const redis_statistics[SECTION_COUNT];
 extern const struct command_rows *const redis_front_rows[];
 
 static const struct feature redis_feature = {
-    .cluster = &redis_cluster_feature,
+    .cluster = {.messages = {FRAME_SUBSCRIPTIONS, FRAME_PUBLICATION, FRAME_PUBSUB_PROGRESS},
+                .take_message = pubsub_peers_take_message,
+                .on_peer_connected = pubsub_peers_connected,
+                .on_peer_disconnected = pubsub_peers_disconnected,
+                .on_peer_lost = pubsub_peers_lost,
+                .check_private_health = replication_check_health},
     .commands = redis_front_rows,
     .init = redis_server_init,
     .done = redis_server_done,

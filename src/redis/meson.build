@@ -96,3 +96,4 @@ redis_lib = static_library(
     redis_sources,
     kwargs: part,
 )
+libs_of_feature += {'redis': [redis_state_lib, redis_lib]}

@@ -10,24 +10,17 @@
 
 static const struct store_feature scripts_store_feature = {};
 
-static const struct cluster_feature scripts_cluster_feature = {
-    .runner =
-        {
-            .run = script_runner_batch,
-            .may_continue = script_runner_may_continue,
-            .cancel = script_runner_cancel,
-            .kill = script_runner_kill,
-            .is_busy = script_runner_is_busy,
-            .shares_state = script_runner_shares_state,
-        },
-};
-
 extern const struct command_rows *const scripts_front_rows[];
 extern const struct redis_hooks script_hooks;
 extern statistics_rows_fn *const scripts_statistics[SECTION_COUNT];
 
 static const struct feature scripts_feature = {
-    .cluster = &scripts_cluster_feature,
+    .cluster = {.runner = {.run = script_runner_batch,
+                           .may_continue = script_runner_may_continue,
+                           .cancel = script_runner_cancel,
+                           .kill = script_runner_kill,
+                           .is_busy = script_runner_is_busy,
+                           .shares_state = script_runner_shares_state}},
     .commands = scripts_front_rows,
     .redis_hooks = &script_hooks,
     .init = script_runner_init,

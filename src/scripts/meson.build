@@ -64,3 +64,4 @@ scripts_lib = static_library(
     dependencies: [lua, lua_wrap, md, math],
     kwargs: part,
 )
+libs_of_feature += {'scripts': [scripts_state_lib, scripts_lib]}

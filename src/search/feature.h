@@ -23,22 +23,18 @@
 
 static const struct store_feature search_store_feature = {.catalog = &catalog_hooks};
 
-static const struct cluster_feature search_cluster_feature = {
-    .delays_apply = indexer_delays_apply,
-    .claims_read = hold_is_needed,
-    .take_read = searches_take,
-    .read_memory = indexer_cursors_memory,
-    .is_rebuilding = indexer_is_rebuilding,
-    .check_private_health = index_problems_check,
-    .watch_health = index_problems_watch,
-};
-
 extern statistics_rows_fn *const search_statistics[SECTION_COUNT];
 extern const struct command_rows *const search_front_rows[];
 extern const struct redis_hooks search_hooks;
 
 static const struct feature search_feature = {
-    .cluster = &search_cluster_feature,
+    .cluster = {.delays_apply = indexer_delays_apply,
+                .claims_read = hold_is_needed,
+                .take_read = searches_take,
+                .read_memory = indexer_cursors_memory,
+                .is_rebuilding = indexer_is_rebuilding,
+                .check_private_health = index_problems_check,
+                .watch_health = index_problems_watch},
     .commands = search_front_rows,
     .redis_hooks = &search_hooks,
     .init = search_front_init,

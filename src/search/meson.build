@@ -132,3 +132,4 @@ search_lib = static_library(
     search_sources,
     kwargs: part,
 )
+libs_of_feature += {'search': [search_state_lib, search_lib]}

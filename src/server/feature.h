@@ -51,7 +51,7 @@ enum { FEATURE_PARTS_MAX = 4 };
 
 /* Each hook may be NULL. */
 struct feature {
-    const struct cluster_feature *cluster;
+    struct cluster_feature cluster;
 
     /* ---- the server's life ---- */
     /* Called before the ports open. `done` runs in the reverse order of the list. */

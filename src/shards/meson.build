@@ -24,3 +24,4 @@ shards_lib = static_library(
     shards_sources,
     kwargs: part,
 )
+libs_of_feature += {'shards': [shards_lib]}

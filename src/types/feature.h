@@ -51,10 +51,6 @@ static const struct store_feature types_store_feature = {
     .waits = &wait_queries,
 };
 
-static const struct cluster_feature types_cluster_feature = {};
-
-static const struct feature types_feature = {
-    .cluster = &types_cluster_feature,
-};
+static const struct feature types_feature = {};
 
 #endif

@@ -141,3 +141,4 @@ types_lib = static_library(
     c_args: sections,
     kwargs: part,
 )
+libs_of_feature += {'types': [types_lib]}

@@ -27,7 +27,7 @@ FUNCTION_LINES_MAX = 80
 CORE = ["io", "raft", "log", "store", "wire", "config", "cluster", "server", "native"]
 FEATURES = ["types", "redis", "etcd", "shards", "search", "scripts", "console"]
 # The deterministic parts of the features. All of types is deterministic.
-STATES = ["types", "redis/state", "etcd/state", "shards/state", "search/state", "scripts/state"]
+STATES = ["types", "redis/state", "etcd/state", "search/state", "scripts/state"]
 
 # Which directory may include which. Everybody may include base. A file belongs to the deepest
 # directory that has a row, and whoever may include a directory may include its subdirectories.
@@ -225,7 +225,6 @@ def fronts_do_not_see_the_node(tree):
 
 def includes_follow_the_arrows(tree):
     wrong = []
-    to_be_detached = tree.get("test/tidy/to_be_detached.txt", "").split()
     for path in sources(tree):
         folder = folder_of(path)
         allowed = ARROWS.get(folder)
@@ -238,7 +237,7 @@ def includes_follow_the_arrows(tree):
                 continue
             header = match.group(1)
             target = PUBLIC.get(header, room_of(header))
-            if is_inside(target, [folder, "base", *allowed]) or path in to_be_detached:
+            if is_inside(target, [folder, "base", *allowed]):
                 continue
             wrong.append("%s:%d: %s may not include %s" % (path, number, folder, header))
     return wrong
