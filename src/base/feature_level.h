@@ -16,7 +16,7 @@ enum feature_level {
     LEVEL_SETTINGS = 7,      /* Servers know settings of the cluster, and evictions. */
     LEVEL_ETCD = 7,          /* Servers know etcd's keyspace. */
 
-    LEVEL_LARGE_ELEMENTS = 8, /* Elements may be stored in blocks: element_value.h. */
+    LEVEL_LARGE_ELEMENTS = 8, /* Elements may be stored in blocks: string_value.h. */
     LEVEL_MIGRATION = 8,      /* Servers follow sources: store/records/follow.h. */
     LEVEL_BUDGETS = 8,        /* Entries have a memory budget. */
 
@@ -35,7 +35,7 @@ enum feature_level {
     LEVEL_ORIGINS = 11,  /* The log names users and scripts: store/encoding/origin.h. */
     LEVEL_SHARDS = 11,   /* A cluster may be a shard: src/shards. */
 
-    LEVEL_SESSION_IDS = 12,      /* The log has the ids of sessions: store/encoding/session_id.h. */
+    LEVEL_SESSION_IDS = 12,      /* The log has the ids of sessions: store/encoding/command.h. */
     LEVEL_DAILY_ENTRY = 12,      /* The log has an entry for each day: cluster/cluster_clock.h. */
     LEVEL_DISPUTES = 12,         /* A follower never discards its state without being outvoted. */
     LEVEL_PROTECTED_MODE = 12,   /* Older servers serve the whole network without a password. */

@@ -9,7 +9,7 @@
 #include "redis/replicas/replication.h"
 #include "redis/sentinel.h"
 #include "server/connections/front.h"
-#include "store/values/modules.h"
+#include "store/values/value_kind.h"
 
 /* ---- ROLE ---- */
 

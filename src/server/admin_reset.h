@@ -8,7 +8,7 @@
 #define SERVER_ADMIN_RESET_H
 
 #include "cluster/requests/request.h"
-#include "store/users/administrator.h"
+#include "store/users/user.h"
 
 #define ADMIN_RESET_FILE "reset-admin" /* in the data directory */
 #define ADMIN_RESET_DONE "OK"          /* Every other reply describes an error. */

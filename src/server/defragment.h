@@ -13,7 +13,7 @@
 #define SERVER_DEFRAGMENT_H
 
 #include "cluster/node.h"
-#include "store/kv/compaction.h"
+#include "store/kv/kv.h"
 
 enum defragment_phase {
     DEFRAGMENT_IDLE,

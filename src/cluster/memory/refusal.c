@@ -299,7 +299,7 @@ static uint64_t needed_to_join(const struct kvapp_node *node, const struct reque
     /* This is the sender's estimate, plus half of it for a temporary copy of the new data. */
     const uint64_t estimated = result_growth(NULL, write) / 2 * 3;
     /* Light commands such as MSET ignore the budget. Their values take the upload's place, unless
-     * it is kept for a retry (store/kv/join.c). */
+     * it is kept for a retry (store/kv/multi_entry.c). */
     const bool keeps_upload = eviction_room_max(node) > 0 || !request->takes_stream;
     const bool adds_values =
         keeps_upload && write_needs_space(write) && !memory_spares(&node->memory, write);

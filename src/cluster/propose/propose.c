@@ -31,9 +31,9 @@
 #include "cluster/writes/pending_writes.h"
 #include "cluster/writes/write_phases.h"
 #include "cluster/writes/write_queue.h"
-#include "store/commands/absolute_expiry.h"
 #include "store/commands/call.h"
-#include "store/encoding/session_id.h"
+#include "store/commands/check.h"
+#include "store/encoding/command.h"
 #include "store/strings/growth.h"
 
 /* A batch begins at once when this many bytes are queued: a larger batch would not cost less for

@@ -1,5 +1,5 @@
 /*
- * The memory usage of the keys under a prefix: store/kv/breakdown.h.
+ * The memory usage of the keys under a prefix: store/kv/memory_scan.h.
  *
  * Each response covers the next RECORDS_MAX records that the user may read, and the page merges the
  * responses. So no scan outlives its request or serves two users, and even the place where a

@@ -5,7 +5,7 @@
 #include "base/number.h"
 #include "console/browse/reply.h"
 #include "console/browse/scan.h"
-#include "store/values/element_value.h"
+#include "store/values/string_value.h"
 #include "types/stream/stream_groups.h"
 
 #include <inttypes.h>

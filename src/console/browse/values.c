@@ -16,7 +16,7 @@
 #include "console/browse/scan.h"
 #include "server/connections/front.h"
 #include "shards/shards.h"
-#include "store/values/field_expiry.h"
+#include "store/values/expiry.h"
 #include "store/values/value_kind.h"
 
 #include <inttypes.h>

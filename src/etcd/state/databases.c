@@ -3,7 +3,7 @@
 #include "etcd/state/calls.h"
 #include "etcd/state/import.h"
 #include "etcd/state/layout.h"
-#include "store/kv/breakdown.h"
+#include "store/kv/memory_scan.h"
 
 enum { CHANGE_SIZE = 12 }; /* bytes of a change in its leaf, besides the key */
 

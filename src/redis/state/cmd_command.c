@@ -14,7 +14,7 @@
 #include "base/limits.h"
 #include "store/users/check.h"
 #include "store/users/command_set.h"
-#include "store/values/modules.h"
+#include "store/values/value_kind.h"
 
 #include <ctype.h>
 #include <stdio.h>

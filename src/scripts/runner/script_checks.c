@@ -8,8 +8,8 @@
 #include "cluster/quarantine/quarantine.h"
 #include "cluster/staging/stage.h"
 #include "cluster/writes/write_queue.h"
-#include "store/commands/absolute_expiry.h"
 #include "store/commands/call.h"
+#include "store/commands/check.h"
 #include "store/executor/executor.h"
 
 bool script_effects_rejected(struct kvapp_node *node, const struct request *request,

@@ -31,7 +31,7 @@ bool script_check(struct lua_interpreter *interpreter, struct slice text,
  * Executes a request, which has passed script_request_check, on the state. Appends the reply in
  * Redis's protocol, or for a transaction the reply to a batch. Appends the commands that are to be
  * logged to `entries`, each with its size (u32) in front: none if the script has changed nothing,
- * and otherwise usually one. Several are applied as one (store/kv/series.c). If the changes
+ * and otherwise usually one. Several are applied as one (store/kv/multi_entry.c). If the changes
  * are too large for that, the one entry is a JOIN, and state->upload_bytes must be logged before
  * it. Returns false if the state must not be used any more. `seed` is for the script's random
  * numbers.

@@ -54,7 +54,7 @@ struct script_state {
     uint64_t work;      /* work that the last request caused, counted as in
                            store/executor/work_budget.h */
     uint64_t now_ms;    /* cluster time */
-    uint64_t ahead_ms;  /* see store/commands/absolute_expiry.h */
+    uint64_t ahead_ms;  /* see store/commands/check.h */
     uint32_t level;     /* the feature level that the cluster uses */
     bool is_redis_8;    /* redis-compatibility is 8.4. */
     uint8_t database;   /* the one that the script uses */

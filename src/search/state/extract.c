@@ -9,8 +9,8 @@
 #include "base/pause.h"
 #include "search/state/aggregate/key_filter.h"
 #include "search/state/words.h"
-#include "store/values/element_value.h"
-#include "store/values/field_expiry.h"
+#include "store/values/expiry.h"
+#include "store/values/string_value.h"
 #include "types/sorted_set/geo/points.h"
 
 #include <math.h>

@@ -4,8 +4,8 @@
 #include "base/amounts.h"
 #include "base/list.h"
 #include "store/commands/operations.h"
-#include "store/values/element_value.h"
-#include "store/values/field_expiry.h"
+#include "store/values/expiry.h"
+#include "store/values/string_value.h"
 #include "types/json/printer.h"
 
 enum { FIELD_WORK = 200, PRINTED_BYTE_WORK = 12, FEW_FIELDS_MAX = 16 };

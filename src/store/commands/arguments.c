@@ -8,7 +8,7 @@
 #include "store/encoding/plain_command.h"
 #include "store/executor/fork_notes.h"
 #include "store/large_values/large_elements.h"
-#include "store/values/field_expiry.h"
+#include "store/values/expiry.h"
 
 #include <stdlib.h>
 

@@ -1,5 +1,5 @@
 /*
- * The commands that set, remove or show a key's expiry. store/values/key_expiry.c deletes the keys
+ * The commands that set, remove or show a key's expiry. store/values/expiry.c deletes the keys
  * that have expired.
  */
 #include "store/commands/operations.h"

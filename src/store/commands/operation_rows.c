@@ -1,9 +1,10 @@
 /*
- * The rows of operations; store/encoding/operation_parts.c has their parts. Their numbers and names
+ * The rows of operations, and their parts. Their numbers and names
  * must not change, because the logs and clients of released versions use them. New commands are
  * calls. The rows of CALL and READ_CALL say what holds for all calls.
  */
 #include "store/commands/operations.h"
+#include "store/encoding/command.h"
 #include "store/large_values/uploads.h"
 
 const struct command_row operation_rows[OPERATIONS] = {
@@ -121,3 +122,101 @@ const char *operation_name(enum operation operation)
     const struct command_row *row = operation_row(operation);
     return row != NULL ? row->name : "unknown";
 }
+
+/* ---- parts ---- */
+
+/* The parts of each operation. They must not change, because released versions use them. */
+
+const struct operation_parts operation_parts[OPERATIONS] = {
+    [OPERATION_GET] = {.required = COMMAND_KEY, .is_batched = true},
+    [OPERATION_PUT] = {.required = COMMAND_KEY | COMMAND_VALUE,
+                       .optional =
+                           COMMAND_SESSION | COMMAND_EXPECT | COMMAND_OPTIONS | COMMAND_EXPIRY,
+                       .options = OPTION_ABSENT | OPTION_PRESENT | OPTION_RETURN | OPTION_LARGE |
+                                  OPTION_UPLOADED,
+                       .is_batched = true},
+    [OPERATION_DELETE] = {.required = COMMAND_KEY,
+                          .optional = COMMAND_SESSION | COMMAND_EXPECT | COMMAND_OPTIONS,
+                          .options = OPTION_RETURN | OPTION_LARGE,
+                          .is_batched = true},
+    [OPERATION_LIST] = {.optional = COMMAND_LIMIT | COMMAND_RANGE, .is_batched = true},
+    [OPERATION_SCAN] = {.optional = COMMAND_LIMIT | COMMAND_RANGE, .is_batched = true},
+    [OPERATION_DELETE_RANGE] = {.optional = COMMAND_SESSION | COMMAND_RANGE, .is_batched = true},
+    [OPERATION_OPEN_SESSION] = {.optional = COMMAND_NUMBER},
+    [OPERATION_CLOSE_SESSION] = {.required = COMMAND_SESSION},
+    [OPERATION_OUTCOME] = {.required = COMMAND_SESSION},
+    [OPERATION_ADD] = {.required = COMMAND_KEY | COMMAND_NUMBER,
+                       .optional = COMMAND_SESSION,
+                       .is_batched = true},
+    [OPERATION_ADD_FLOAT] = {.required = COMMAND_KEY | COMMAND_VALUE, .is_batched = true},
+    [OPERATION_APPEND] = {.required = COMMAND_KEY | COMMAND_VALUE,
+                          .optional = COMMAND_SESSION | COMMAND_OPTIONS,
+                          .options = OPTION_LARGE | OPTION_UPLOADED,
+                          .is_batched = true},
+    [OPERATION_SET_RANGE] = {.required = COMMAND_KEY | COMMAND_VALUE | COMMAND_NUMBER,
+                             .optional = COMMAND_OPTIONS | COMMAND_BUDGET,
+                             .options = OPTION_LARGE | OPTION_UPLOADED,
+                             .is_batched = true},
+    [OPERATION_EXPIRE] = {.required = COMMAND_KEY | COMMAND_EXPIRY,
+                          .optional = COMMAND_SESSION | COMMAND_OPTIONS,
+                          .options = OPTION_UNLIMITED | OPTION_LIMITED | OPTION_LATER |
+                                     OPTION_EARLIER | OPTION_RETURN | OPTION_LARGE,
+                          .is_batched = true},
+    [OPERATION_RENAME] = {.required = COMMAND_KEY | COMMAND_TARGET,
+                          .optional = COMMAND_OPTIONS | COMMAND_NUMBER,
+                          .options = OPTION_ABSENT,
+                          .is_batched = true},
+    [OPERATION_COPY] = {.required = COMMAND_KEY | COMMAND_TARGET,
+                        .optional = COMMAND_OPTIONS | COMMAND_NUMBER | COMMAND_BUDGET,
+                        .options = OPTION_REPLACE,
+                        .is_batched = true},
+    [OPERATION_CLEAR] = {.is_batched = true},
+    [OPERATION_PURGE] = {0},
+    [OPERATION_BATCH] = {.required = COMMAND_COMMANDS,
+                         .optional = COMMAND_SESSION | COMMAND_OPTIONS | COMMAND_BUDGET,
+                         .options = OPTION_RETURN | OPTION_PARTLY | OPTIONS_OF_SERIES |
+                                    OPTION_LARGE | OPTION_UPLOADED | OPTION_SHARED},
+    [OPERATION_GUARD] = {.required = COMMAND_KEY | COMMAND_NUMBER,
+                         .optional = COMMAND_EXPECT | COMMAND_OPTIONS | COMMAND_LAST,
+                         .options = OPTION_PRESENT,
+                         .is_batched = true},
+    [OPERATION_STAT] = {.required = COMMAND_KEY, .is_batched = true},
+    [OPERATION_GET_RANGE] = {.required = COMMAND_KEY | COMMAND_NUMBER | COMMAND_LAST,
+                             .is_batched = true},
+    [OPERATION_COUNT] = {.is_batched = true},
+    [OPERATION_RANDOM] = {.required = COMMAND_NUMBER, .is_batched = true},
+    [OPERATION_MATCH] = {.required = COMMAND_PATTERN,
+                         .optional = COMMAND_KEY | COMMAND_LIMIT | COMMAND_NUMBER | COMMAND_TARGET |
+                                     COMMAND_OPTIONS,
+                         .options = OPTION_EMPTY_TARGET,
+                         .is_batched = true},
+    [OPERATION_LCS] = {.required = COMMAND_KEY | COMMAND_TARGET,
+                       .optional = COMMAND_OPTIONS | COMMAND_NUMBER,
+                       .options = OPTION_MATCHES,
+                       .is_batched = true},
+    [OPERATION_READ_BATCH] = {.required = COMMAND_COMMANDS,
+                              .optional = COMMAND_OPTIONS,
+                              .options = OPTION_PARTLY},
+    [OPERATION_CALL] = {.required = COMMAND_NUMBER | COMMAND_ARGUMENTS,
+                        .optional = COMMAND_SESSION | COMMAND_LAST | COMMAND_OPTIONS |
+                                    COMMAND_VALUE | COMMAND_PATTERN | COMMAND_BUDGET,
+                        .options =
+                            OPTION_LARGE | OPTION_UPLOADED | OPTION_LARGE_MEMBERS | OPTION_SHARED,
+                        .is_batched = true},
+    [OPERATION_READ_CALL] = {.required = COMMAND_NUMBER | COMMAND_ARGUMENTS,
+                             .optional = COMMAND_LAST | COMMAND_OPTIONS | COMMAND_PATTERN,
+                             .options = OPTION_LARGE | OPTION_LARGE_MEMBERS,
+                             .is_batched = true},
+    [OPERATION_PART] = {.required = COMMAND_VALUE | COMMAND_LAST,
+                        .optional = COMMAND_SESSION | COMMAND_EXPECT | COMMAND_LIMIT |
+                                    COMMAND_OPTIONS | COMMAND_NUMBER,
+                        .options = OPTION_MAY_FREE,
+                        .is_batched = true},
+    [OPERATION_DROP_PARTS] = {.required = COMMAND_LAST,
+                              .optional = COMMAND_SESSION,
+                              .is_batched = true},
+    [OPERATION_JOIN] = {.required = COMMAND_VALUE,
+                        .optional = COMMAND_EXPECT | COMMAND_LIMIT | COMMAND_OPTIONS |
+                                    COMMAND_NUMBER | COMMAND_BUDGET,
+                        .options = OPTION_MAY_FREE | OPTION_EFFECTS},
+};

@@ -109,7 +109,7 @@ enum command_option {
     OPTION_PARTLY = 1 << 9, /* The batch ends before a command that would be rejected only because
                                it shares the reply or the work budget with others. The commands
                                from there on are not executed and have no reply. */
-    /* BATCH, only in log entries: a series (series.c) */
+    /* BATCH, only in log entries: a series (kv/multi_entry.c) */
     OPTION_CONTINUED = 1 << 10, /* The next entry continues the batch. Nothing is executed yet. */
     OPTION_CONTINUES = 1 << 11, /* The batch continues the previous entry's batch. */
     OPTIONS_OF_SERIES = OPTION_CONTINUED | OPTION_CONTINUES,
@@ -204,7 +204,7 @@ static inline void budget_set_mode(struct entry_budget *budget, uint8_t mode)
  *                zero byte. A page ends early when it would pass FRAME_SIZE_MAX / 2 bytes.
  * DELETE_RANGE   key, end, prefix as above; at least one of them; [no limit]. Deletes the first
  *                DELETE_LIMIT_MAX keys of the range. To continue, send it again as a new write
- * OPEN_SESSION   nothing; only in log entries: [number: the id, see session_id.h]
+ * OPEN_SESSION   nothing; only in log entries: [number: the id, see below]
  * CLOSE_SESSION  session; ignores sequence and acknowledged
  * OUTCOME        session and sequence of the write; acknowledged: 0. A read
  *
@@ -531,5 +531,37 @@ enum { BATCH_EMPTY_REPLY_SIZE = 4 + 28 };
 
 void reply_encode(const struct reply *reply, struct buf *out);
 int reply_decode(struct slice bytes, struct reply *ret_reply); /* 0 or KV_ERR_MALFORMED */
+
+/* ---- session ids ---- */
+
+/*
+ * The ids of sessions. A client can outlive its cluster, and still send its id to a new cluster at
+ * the same address. If that cluster had given the id to another client, it would take the writes
+ * of one for retries of the other. So the leader draws each id, and logs it as the `number` of
+ * OPEN_SESSION. Below LEVEL_SESSION_IDS, the entry has no number, and its revision is the id.
+ *
+ * An id has 52 random bits, and lies between 2^52 and 2^53. That is above the revisions, even after
+ * a restore. Larger ids would be rounded by programs that read the shell's JSON into doubles.
+ */
+
+enum { SESSION_ID_RANDOM_BITS = 52 };
+
+static inline bool session_id_is_random(uint64_t id)
+{
+    return id >> SESSION_ID_RANDOM_BITS == 1;
+}
+
+static inline bool command_opens_session(struct slice encoded)
+{
+    return encoded.size > 0 && encoded.data[0] == OPERATION_OPEN_SESSION;
+}
+
+/* Returns the command for the log, with an id made from these random bits. */
+static inline struct command command_open_session(uint64_t random)
+{
+    const uint64_t first = UINT64_C(1) << SESSION_ID_RANDOM_BITS;
+    return (struct command){.operation = OPERATION_OPEN_SESSION,
+                            .number = (int64_t)(first + random % first)};
+}
 
 #endif

@@ -5,7 +5,6 @@
 
 #include "store/executor/continuation.h"
 #include "store/executor/drain.h"
-#include "store/executor/outline.h"
 #include "store/large_values/loans.h"
 
 /* What the bytes of a part are. Replies and commands are encoded as in a batch. */

@@ -11,7 +11,6 @@
 #include "store/executor/copies.h"
 #include "store/executor/drain.h"
 #include "store/executor/fork_notes.h"
-#include "store/executor/outline.h"
 #include "store/feature.h"
 #include "store/large_values/uploads.h"
 #include "store/records/follow.h"

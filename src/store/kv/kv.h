@@ -8,6 +8,7 @@
 
 #include "base/limits.h"
 #include "store/encoding/command.h"
+#include "store/tree/elements_move.h"
 #include "store/values/map.h"
 
 struct backup_summary;
@@ -138,7 +139,8 @@ static inline uint64_t kv_skipped_revisions(const struct kv *kv)
  * `reset`, because consumers may have seen writes that were lost. */
 void kv_skip_entries(struct kv *kv, uint64_t count);
 
-/* Whether the next entry may continue the last one (series.c). No snapshot can be taken now. */
+/* Whether the next entry may continue the last one (multi_entry.c). No snapshot can be taken now.
+ */
 bool kv_is_in_series(const struct kv *kv);
 
 /* Returns the work that the last entry caused beyond reading its own bytes: see work_budget.h. */
@@ -395,5 +397,31 @@ bool kv_internal_reply_is_cut_off(const struct reply *reply);
 
 /* Returns the cluster time of a snapshot, given its first chunk; 0 if that is malformed. */
 uint64_t snapshot_time_ms(struct slice first_chunk);
+
+/* ---- rearranging the state in memory ---- */
+
+/* Walks that rearrange the state in memory. Entries may be applied between their steps. */
+
+/* Where kv_pack_step resumes. A zeroed struct starts at the first key. */
+struct kv_pack_cursor {
+    unsigned database;
+    uint64_t rank;
+};
+
+/* Repacks the next keys to save memory (elements_pack). Returns true after the last key. The only
+ * visible effect is on kv_memory. */
+bool kv_pack_step(struct kv *kv, struct kv_pack_cursor *cursor);
+
+/* The same for kv_move_step. */
+struct kv_move_cursor {
+    unsigned database;
+    struct move_cursor items;
+};
+
+/* Moves the next keys out of the slabs that are being emptied. Returns true after the last key. */
+bool kv_move_step(struct kv *kv, struct kv_move_cursor *cursor);
+
+/* Frees the cursor's memory, and puts it at the beginning. */
+void kv_move_cursor_reset(struct kv_move_cursor *cursor);
 
 #endif

@@ -14,7 +14,7 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "base/mutation.h"
-#include "store/encoding/session_id.h"
+#include "store/encoding/command.h"
 
 #include <stdlib.h>
 

@@ -87,7 +87,7 @@ void sessions_advance(struct sessions *sessions, uint64_t elapsed_ms);
 
 /* Opens a session in entry `index`, and evicts another session if there are too many. Returns 0, or
  * KV_ERR_BUSY if the id is in use: the client's retry gets another one
- * (store/encoding/session_id.h). */
+ * (store/encoding/command.h). */
 int sessions_open(struct sessions *sessions, uint64_t id, uint64_t index);
 
 /* Ends a session. Returns 0 or KV_ERR_SESSION_UNKNOWN. */

@@ -17,7 +17,7 @@
  */
 #include "base/limits.h"
 #include "base/memory.h"
-#include "store/encoding/session_id.h"
+#include "store/encoding/command.h"
 #include "store/kv/session_internal.h"
 
 #include <stdlib.h>

@@ -8,7 +8,7 @@
 #include "store/records/users.h"
 #include "store/tree/elements_node.h"
 #include "store/values/collection.h"
-#include "store/values/element_value.h"
+#include "store/values/string_value.h"
 
 #include <stdlib.h>
 

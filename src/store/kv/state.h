@@ -131,11 +131,9 @@ void entry_purge(struct store *store, uint64_t count_max);
 /* Appends to the change stream, and completes the effects for replicas. */
 void entry_end(struct kv *kv);
 
-/* ---- join.c ---- */
+/* ---- multi_entry.c ---- */
 
 void join_execute(struct store *store, const struct command *join, struct reply *reply);
-
-/* ---- series.c ---- */
 
 /* Executes or keeps a BATCH that is part of a series. */
 void series_execute(struct kv *kv, const struct command *batch, struct reply *reply);

@@ -1,5 +1,5 @@
 /*
- * Large elements (store/values/element_value.h) in the arguments and replies of calls. Both need
+ * Large elements (store/values/string_value.h) in the arguments and replies of calls. Both need
  * OPTION_LARGE, and so LEVEL_LARGE_ELEMENTS.
  *
  * - An argument is either a reference to an upload, whose blocks become the element without a copy,
@@ -17,7 +17,7 @@
 #include "store/commands/operations.h"
 #include "store/encoding/command_row.h"
 #include "store/encoding/reply_value.h"
-#include "store/values/element_value.h"
+#include "store/values/string_value.h"
 
 /* ---- which arguments are elements ---- */
 

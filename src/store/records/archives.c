@@ -11,7 +11,6 @@
 #include "base/fixed_text.h"
 #include "base/hash.h"
 #include "store/commands/arguments.h"
-#include "store/records/archives_split.h"
 #include "store/records/backups.h"
 
 static struct slice item_key(void)

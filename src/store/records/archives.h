@@ -47,4 +47,8 @@ struct slice archives_find_damage(const struct map *map, struct item *room);
 /* Removes all notes, which ends retention. */
 void archives_forget(struct map *map);
 
+/* Gives a child the notes of its parent, without their ranges. The child then retains its log after
+ * the FREEZE at `index`, until the archivers continue their chains there. */
+void archives_inherit(struct store *store, struct archives *of_parent, uint64_t index);
+
 #endif

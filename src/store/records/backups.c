@@ -16,11 +16,102 @@
 #include "store/records/backups.h"
 
 #include "base/amounts.h"
+#include "base/codec.h"
 #include "base/fixed_text.h"
 #include "base/hash.h"
 #include "store/commands/arguments.h"
 #include "store/commands/call.h"
-#include "store/records/backup_claims.h"
+
+#include <stdint.h>
+
+/* ---- claims ---- */
+
+/*
+ * What each backup job wants to keep, so that jobs with the same destination do not delete each
+ * other's backups. A job renews its claim with KV.BACKUP KEEP, and learns those of the others.
+ *
+ * A claim expires, because a job may be killed, or restarted with other options. One-off jobs do
+ * not see each other's claims: a lower --keep in the next run must take effect.
+ */
+
+/* Destinations and programs are hashes of their names. */
+struct backup_claim {
+    uint64_t destination;
+    uint64_t program;
+    uint64_t every_ms; /* 0: a one-off job */
+    uint64_t count;    /* The newest backups stay; 0 withdraws the claim. */
+    uint64_t span_ms;  /* So do all backups that are younger than this. */
+};
+
+/*
+ * The item has, for each claim, these u64:
+ *
+ *     destination │ program │ every_ms │ count │ span_ms │ expires_ms
+ */
+enum {
+    CLAIMS_MAX = 32,               /* One more replaces the claim that was renewed longest ago. */
+    ONE_OFF_MS = 24 * 3600 * 1000, /* the interval that is assumed for a cron job */
+    MARGIN_MS = 60 * 1000,
+};
+
+static struct slice claims_key(void)
+{
+    return slice_of_string("claims");
+}
+
+static void claim_fields(struct codec *codec, struct backup_claim *claim, uint64_t *expires_ms)
+{
+    codec_u64(codec, &claim->destination);
+    codec_u64(codec, &claim->program);
+    codec_u64(codec, &claim->every_ms);
+    codec_u64(codec, &claim->count);
+    codec_u64(codec, &claim->span_ms);
+    codec_u64(codec, expires_ms);
+}
+
+/* Stores the claim. Replies with the highest count and span that are claimed for its destination.
+ */
+static void backup_claims_execute(struct store *store, const struct backup_claim *claim)
+{
+    struct map *map = &store->map;
+    struct item room;
+    const struct item *item = map_find_stored(map, BACKUPS_DATABASE, claims_key(), &room);
+    struct codec old = codec_decoder(item == NULL ? slice_of(NULL, 0) : item->value);
+    buf_clear(&store->value);
+    struct codec out = codec_encoder(&store->value);
+    struct backup_claim all = *claim;
+    if (claim->count > 0) {
+        const uint64_t every_ms = claim->every_ms == 0 ? ONE_OFF_MS : claim->every_ms;
+        uint64_t expires_ms = map->time_ms + 2 * every_ms + MARGIN_MS;
+        claim_fields(&out, &all, &expires_ms);
+    }
+    for (size_t count = 1; old.in.left > 0 && !old.in.failed && count < CLAIMS_MAX;) {
+        struct backup_claim other = {0};
+        uint64_t expires_ms = 0;
+        claim_fields(&old, &other, &expires_ms);
+        const bool is_shared = other.destination == claim->destination;
+        if (expires_ms <= map->time_ms || (is_shared && other.program == claim->program)) {
+            continue;
+        }
+        claim_fields(&out, &other, &expires_ms);
+        count++;
+        if (is_shared && (claim->every_ms != 0 || other.every_ms != 0)) {
+            all.count = larger(all.count, other.count);
+            all.span_ms = larger(all.span_ms, other.span_ms);
+        }
+    }
+    backups_store_item(store, claims_key());
+    (void)reply_put_many(&store->page, VALUE_ARRAY, 2);
+    reply_put_integer(&store->page, (int64_t)all.count);
+    reply_put_integer(&store->page, (int64_t)all.span_ms);
+}
+
+static void backup_claims_forget(struct map *map)
+{
+    backups_delete_item(map, claims_key());
+}
+
+/* ---- schedules ---- */
 
 enum { SCHEDULES_MAX = 16, MARGIN_MS_MIN = 1000, MARGIN_MS_MAX = 30 * 1000 };
 

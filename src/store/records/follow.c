@@ -4,7 +4,6 @@
 #include "store/commands/arguments.h"
 #include "store/commands/call.h"
 #include "store/commands/internal_call.h"
-#include "store/commands/unused_revision.h"
 #include "store/executor/fork_notes.h"
 #include "store/kv/etcd_databases.h"
 #include "store/records/link_losses.h"

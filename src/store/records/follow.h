@@ -44,8 +44,10 @@
 #ifndef STORE_RECORDS_FOLLOW_H
 #define STORE_RECORDS_FOLLOW_H
 
+#include "base/amounts.h"
 #include "store/commands/store.h"
 #include "store/values/links.h"
+#include "store/values/map.h"
 
 enum { FOLLOW_NUMBER = 2901 }; /* of the row of KV.FOLLOW */
 
@@ -86,6 +88,15 @@ static inline void follow_end_entry(struct store *store)
 {
     store->following.state = ENTRY_ORDINARY;
     store->map.keeps_expired = false;
+}
+
+/* ---- revisions in a cluster that takes over from another one ---- */
+
+/* Returns a revision that no earlier cluster has reached, and at least `last`. No cluster sustains
+ * a million revisions per second, so none is ahead of the clock. */
+static inline uint64_t unused_revision(const struct map *map, uint64_t last)
+{
+    return least(larger(last, map->time_ms * 1000), UINT64_C(1) << 60);
 }
 
 #endif

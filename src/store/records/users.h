@@ -8,7 +8,7 @@
 
 #include "base/bytes.h"
 #include "store/tree/items.h"
-#include "store/users/administrator.h"
+#include "store/users/user.h"
 
 struct command;
 struct map;

@@ -11,7 +11,7 @@
 #include "base/mutation.h"
 #include "store/commands/arguments.h"
 #include "store/feature.h"
-#include "store/records/archives_split.h"
+#include "store/records/archives.h"
 #include "store/slots/shared_items.h"
 #include "store/values/links.h"
 

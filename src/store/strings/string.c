@@ -6,8 +6,112 @@
 #include "store/commands/arguments.h"
 #include "store/commands/operations.h"
 #include "store/commands/rendering.h"
+#include "store/commands/translation.h"
 #include "store/encoding/reply_value.h"
-#include "store/strings/set_options.h"
+
+/* ---- the options of SET, GETEX and MSETEX ---- */
+
+enum set_option {
+    SET_NX = 1 << 0,
+    SET_XX = 1 << 1,
+    SET_GET = 1 << 2,
+    SET_KEEPTTL = 1 << 3,
+    SET_PERSIST = 1 << 4,
+    SET_EX = 1 << 5,
+    SET_PX = 1 << 6,
+    SET_EXAT = 1 << 7,
+    SET_PXAT = 1 << 8,
+    SET_IF = 1 << 9, /* IFEQ and the like, which compare the old value with an operand */
+
+    SET_CONDITIONS = SET_NX | SET_XX | SET_IF,
+    SET_TIMES = SET_EX | SET_PX | SET_EXAT | SET_PXAT,
+    SET_EXPIRIES = SET_TIMES | SET_KEEPTTL | SET_PERSIST, /* options that exclude each other */
+};
+
+/* The options of a request. */
+struct set_options {
+    unsigned given;         /* bits of enum set_option */
+    enum time_form times;   /* how `time` states a time */
+    struct slice time;      /* if an option with a time is repeated, the last one */
+    struct slice condition; /* of SET_IF: its name, and what the old value is compared with */
+    struct slice operand;
+};
+
+static const struct set_option_row {
+    const char *name;
+    unsigned option;
+    unsigned excluded;    /* options that may not stand before this one */
+    enum time_form times; /* how the option's argument states a time, if it has one */
+} set_option_rows[] = {
+    {"nx", SET_NX, SET_CONDITIONS & ~SET_NX, 0},
+    {"xx", SET_XX, SET_CONDITIONS & ~SET_XX, 0},
+    {"ifeq", SET_IF, SET_CONDITIONS, 0},
+    {"ifne", SET_IF, SET_CONDITIONS, 0},
+    {"ifdeq", SET_IF, SET_CONDITIONS, 0},
+    {"ifdne", SET_IF, SET_CONDITIONS, 0},
+    {"get", SET_GET, 0, 0},
+    {"keepttl", SET_KEEPTTL, SET_EXPIRIES & ~SET_KEEPTTL, 0},
+    {"persist", SET_PERSIST, SET_EXPIRIES & ~SET_PERSIST, 0},
+    {"ex", SET_EX, SET_EXPIRIES & ~SET_EX, TIME_SECONDS},
+    {"px", SET_PX, SET_EXPIRIES & ~SET_PX, 0},
+    {"exat", SET_EXAT, SET_EXPIRIES & ~SET_EXAT, TIME_SECONDS | TIME_ABSOLUTE},
+    {"pxat", SET_PXAT, SET_EXPIRIES & ~SET_PXAT, TIME_ABSOLUTE},
+};
+
+/* Returns NULL unless the name is that of an option in `taken`. */
+static const struct set_option_row *set_option_find(struct slice name, unsigned taken)
+{
+    for (size_t i = 0; i < sizeof set_option_rows / sizeof set_option_rows[0]; i++) {
+        const struct set_option_row *row = &set_option_rows[i];
+        if ((row->option & taken) != 0 && slice_is_word(name, row->name)) {
+            return row;
+        }
+    }
+    return NULL;
+}
+
+/* `taken` has the options that the command accepts. Returns false if the given options are
+ * invalid. */
+static bool parse_set_options(const struct slice *arguments, size_t count, unsigned taken,
+                              struct set_options *ret_options)
+{
+    struct set_options options = {0};
+    for (size_t i = 0; i < count; i++) {
+        const struct set_option_row *row = set_option_find(arguments[i], taken);
+        if (row == NULL || (options.given & row->excluded) != 0) {
+            return false;
+        }
+        options.given |= row->option;
+        if ((row->option & (SET_TIMES | SET_IF)) != 0 && ++i == count) {
+            return false;
+        }
+        if ((row->option & SET_TIMES) != 0) {
+            options.time = arguments[i];
+            options.times = row->times;
+        } else if (row->option == SET_IF) {
+            options.condition = arguments[i - 1];
+            options.operand = arguments[i];
+        }
+    }
+    *ret_options = options;
+    return true;
+}
+
+/* Reads the options from the argument at place `from` on. Returns false after it has appended an
+ * error. */
+static bool read_set_options(struct translation *translation, size_t from, unsigned taken,
+                             unsigned *ret_options, struct expiry *ret_expiry)
+{
+    struct set_options options;
+    if (!parse_set_options(translation->arguments + from, translation->count - from, taken,
+                           &options)) {
+        return translation_fail_syntax(translation);
+    }
+    *ret_options = options.given;
+    ret_expiry->kind = (options.given & SET_KEEPTTL) != 0 ? EXPIRY_KEEP : EXPIRY_NEVER;
+    return (options.given & SET_TIMES) == 0 ||
+           translation_expiry(translation, options.time, options.times, true, ret_expiry);
+}
 
 /* ---- operations ---- */
 

@@ -1,8 +1,8 @@
 /* Checks the invariants of a tree of elements, independently of the code that maintains them. */
 #include "base/assert.h"
+#include "store/tree/elements.h"
 #include "store/tree/elements_node.h"
 #include "store/tree/large_element.h"
-#include "store/tree/wide_leaf.h"
 
 /* Asserts the invariants of a leaf, whose first key comes after the last one before it. Returns the
  * number of its elements. */

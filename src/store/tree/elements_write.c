@@ -14,10 +14,10 @@
  */
 #include "base/assert.h"
 #include "base/pause.h"
+#include "store/tree/elements.h"
 #include "store/tree/elements_node.h"
 #include "store/tree/item_record.h"
 #include "store/tree/large_element.h"
-#include "store/tree/wide_leaf.h"
 
 enum {
     LARGE_SIZE = RUN_SIZE_MAX / 2, /* An element of more bytes gets a leaf of its own. */

@@ -1,6 +1,6 @@
 /*
  * Large elements. Instead of their bytes, a leaf stores a handle: a reference to a tree of blocks
- * (store/values/element_value.h). So moving, copying or hashing a large element takes constant
+ * (store/values/string_value.h). So moving, copying or hashing a large element takes constant
  * time.
  *
  * Every leaf owns one reference for each handle in it. Inserting an element adds that reference,

@@ -11,8 +11,8 @@
 #include "base/list.h"
 #include "store/commands/command_table.h"
 #include "store/tree/items.h"
-#include "store/users/administrator.h"
 #include "store/users/check.h"
+#include "store/users/user.h"
 
 struct map;
 

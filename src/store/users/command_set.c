@@ -1,7 +1,7 @@
 #include "store/users/command_set.h"
 
 #include "base/assert.h"
-#include "store/values/modules.h"
+#include "store/values/value_kind.h"
 
 enum { CATEGORY_FAST = 14, CATEGORY_SLOW }; /* indexes of `categories` */
 

@@ -6,7 +6,7 @@
  */
 #include "store/users/user.h"
 
-#include "store/values/modules.h"
+#include "store/values/value_kind.h"
 
 /* How well a category fits the commands that are left. */
 struct fit {

@@ -3,8 +3,10 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/secret.h"
+#include "store/users/check.h"
 
 #include <sha256.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 const char user_default_name[] = "default";
@@ -293,5 +295,119 @@ void user_compile(struct user *user, const struct access_commands *commands)
 {
     for (size_t i = 0; i < user->selector_count; i++) {
         selector_compile(&user->selectors[i], commands);
+    }
+}
+
+/* ---- preparing rules ---- */
+
+/* Prepares the rules of a request for the log: no password may reach it. */
+
+/* Appends a rule with the hash in the place of a password. */
+static void put_rule(struct slice rule, struct buf *out)
+{
+    const uint8_t kind = rule.size == 0 ? '\0' : rule.data[0];
+    if (kind != '>' && kind != '<') {
+        buf_put_sized(out, rule);
+        return;
+    }
+    char text[PASSWORD_HASH_SIZE + 2];
+    text[0] = kind == '>' ? '#' : '!';
+    password_hash(slice_of(rule.data + 1, rule.size - 1), text + 1);
+    buf_put_sized(out, slice_of(text, PASSWORD_HASH_SIZE + 1));
+}
+
+bool user_rule_has_password(struct slice rule)
+{
+    for (size_t i = 0; i < rule.size; i++) {
+        const bool is_first = i == 0 || rule.data[i - 1] == ' ' || rule.data[i - 1] == '(';
+        if (is_first && (rule.data[i] == '>' || rule.data[i] == '<')) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whether a selector begins with this rule, and ends with a later one. */
+static bool is_open(struct slice rule)
+{
+    return rule.size > 0 && rule.data[0] == '(' && rule.data[rule.size - 1] != ')';
+}
+
+bool user_prepare_rules(const struct slice *rules, size_t count, struct buf *out, size_t *ret_open)
+{
+    struct buf selector = {0};
+    size_t open = count;
+    for (size_t i = 0; i < count; i++) {
+        if (open == count && !is_open(rules[i])) {
+            put_rule(rules[i], out);
+            continue;
+        }
+        buf_print(&selector, open == count ? "" : " ");
+        buf_append_slice(&selector, rules[i]);
+        open = open == count ? i : open;
+        if (rules[i].size > 0 && rules[i].data[rules[i].size - 1] == ')') {
+            buf_put_sized(out, buf_slice(&selector));
+            buf_clear(&selector);
+            open = count;
+        }
+    }
+    buf_done(&selector);
+    *ret_open = open;
+    return open == count;
+}
+
+/* ---- administrators ---- */
+
+const char no_admin_sentence[] =
+    "the cluster has no administrator: no user who can log in may run ACL SETUSER. To restore one, "
+    "run `kvapp reset-admin` on one of the servers";
+
+enum admin_kind administrator_kind(const struct user *user, const struct access_commands *commands)
+{
+    static const struct command_row setuser = {.name = "acl|setuser"};
+    const struct slice word = slice_of_string(setuser.name);
+    const struct access_request request = {.row = &setuser, .arguments = &word, .count = 1};
+    size_t place;
+    if ((user->flags & USER_ON) == 0 || user_check(user, commands, &request, &place) != USER_MAY) {
+        return ADMIN_KIND_NONE;
+    }
+    return user_is_open(user) || user->passwords.size > 0 ? ADMIN_KIND_PASSWORD
+                                                          : ADMIN_KIND_CERTIFICATE;
+}
+
+const char *administrator_of(struct slice name, struct slice hash,
+                             struct administrator *ret_administrator)
+{
+    if (name.size == 0 || name.size > USER_NAME_SIZE_MAX || access_has_blanks(name)) {
+        return "the user name must have 1 to 256 bytes and no spaces";
+    }
+    if (!is_hash(hash)) {
+        return "HASH must be the SHA-256 of the password, as 64 lowercase hexadecimal digits";
+    }
+    (void)snprintf(ret_administrator->name, sizeof ret_administrator->name, "%.*s",
+                   SLICE_ARGS(name));
+    (void)snprintf(ret_administrator->password, sizeof ret_administrator->password, "#%.*s",
+                   SLICE_ARGS(hash));
+    return NULL;
+}
+
+const char *administrator_parse(struct slice text, struct administrator *ret_administrator)
+{
+    size_t hash_at = text.size;
+    while (hash_at > 0 && text.data[hash_at - 1] != ':') {
+        hash_at--;
+    }
+    if (hash_at == 0) {
+        return "expected NAME:HASH, a user name and the SHA-256 of its password";
+    }
+    return administrator_of(slice_of(text.data, hash_at - 1),
+                            slice_of(text.data + hash_at, text.size - hash_at), ret_administrator);
+}
+
+void administrator_put_rules(const struct administrator *administrator, struct buf *out)
+{
+    const char *const rules[] = {"reset", "on", administrator->password, "~*", "&*", "+@all"};
+    for (size_t i = 0; i < sizeof rules / sizeof rules[0]; i++) {
+        buf_put_sized(out, slice_of_string(rules[i]));
     }
 }

@@ -5,8 +5,7 @@
 #include "store/values/collection.h"
 
 #include "base/assert.h"
-#include "store/tree/wide_leaf.h"
-#include "store/values/element_value.h"
+#include "store/tree/elements.h"
 #include "store/values/map.h"
 #include "store/values/string_value.h"
 #include "store/values/usage.h"

@@ -43,7 +43,7 @@ struct collection {
     struct elements elements;
     struct elements members; /* of a sorted set or stream */
     uint64_t expired_ms; /* of a hash: fields that expire at or before this time count as absent; 0:
-                            there are none (field_expiry.h) */
+                            there are none (expiry.h) */
 };
 
 /*

@@ -29,7 +29,7 @@ enum section_flag {
     SECTION(JOURNAL_CHANGES, changes_on_write, BY_SETTINGS) \
     /* commands for Redis replicas, which types/effects adds at the end of an entry */ \
     SECTION(JOURNAL_EFFECTS, written_nothing, PER_ENTRY) \
-    /* the keys for client-side caches, blocked clients and indexes: written_keys.c */ \
+    /* the keys for client-side caches, blocked clients and indexes */ \
     SECTION(JOURNAL_TRACKING, written_for_tracking, PER_ENTRY) \
     SECTION(JOURNAL_ELEMENTS, written_elements, IS_HINT) \
     SECTION(JOURNAL_STREAMS, written_streams, IS_HINT) \

@@ -5,7 +5,7 @@
 #include "tools/shell/output_result.h"
 
 #include "base/memory.h"
-#include "store/users/administrator.h"
+#include "store/users/user.h"
 #include "tools/common/cli.h"
 
 #include <stdio.h>

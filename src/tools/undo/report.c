@@ -5,7 +5,7 @@
 #include "etcd/state/versions.h"
 #include "search/state/definitions/catalog.h"
 #include "store/commands/store.h"
-#include "store/values/element_value.h"
+#include "store/values/string_value.h"
 #include "tools/common/terminal.h"
 #include "tools/common/time_text.h"
 #include "tools/transfer/export_file.h"

@@ -6,7 +6,7 @@
 #include "base/number.h"
 #include "base/pause.h"
 #include "store/commands/arguments.h"
-#include "store/strings/string_edit.h"
+#include "store/commands/operations.h"
 #include "types/bitmap/bitmap.h"
 #include "types/effects/verbatim.h"
 

@@ -8,8 +8,8 @@
 #include "base/number.h"
 #include "store/commands/arguments.h"
 #include "store/commands/call_numbers.h"
+#include "store/commands/operations.h"
 #include "store/encoding/command_row.h"
-#include "store/strings/string_edit.h"
 #include "types/effects/verbatim.h"
 
 /* ---- one bit ---- */

@@ -7,7 +7,7 @@
 
 #include "store/large_values/loans.h"
 #include "store/values/collection.h"
-#include "store/values/element_value.h"
+#include "store/values/string_value.h"
 #include "types/rdb/format.h"
 
 /* Returns the type of an item's value at this cluster time. Redis 7.0 cannot read two of them:

@@ -5,7 +5,7 @@
 #include "base/pause.h"
 #include "base/version.h"
 #include "store/records/users.h"
-#include "store/values/field_expiry.h"
+#include "store/values/expiry.h"
 #include "store/values/string_value.h"
 #include "types/dump/dump.h"
 #include "types/dump/index_record.h"

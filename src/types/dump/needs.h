@@ -6,7 +6,7 @@
 #ifndef TYPES_DUMP_NEEDS_H
 #define TYPES_DUMP_NEEDS_H
 
-#include "store/values/modules.h"
+#include "store/values/value_kind.h"
 
 enum need {
     NEED_FIELD_TTLS = 1 << 24,   /* Redis 7.4, Valkey 9 */

@@ -3,7 +3,7 @@
 #include "base/amounts.h"
 #include "base/number.h"
 #include "base/pause.h"
-#include "store/values/field_expiry.h"
+#include "store/values/expiry.h"
 #include "types/dump/needs.h"
 
 enum {

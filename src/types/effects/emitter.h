@@ -5,7 +5,7 @@
 #ifndef TYPES_EFFECTS_EMITTER_H
 #define TYPES_EFFECTS_EMITTER_H
 
-#include "store/values/element_value.h"
+#include "store/values/string_value.h"
 
 /* Everything that a rollback restores. */
 struct emitter_state {

@@ -1,7 +1,7 @@
 #include "types/effects/verbatim.h"
 
 #include "store/commands/call.h"
-#include "store/values/modules.h"
+#include "store/values/value_kind.h"
 #include "types/effects/compare.h"
 
 /* ---- operations ---- */

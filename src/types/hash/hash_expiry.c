@@ -2,7 +2,7 @@
 #include "base/number.h"
 #include "store/commands/arguments.h"
 #include "store/commands/call.h"
-#include "store/executor/outline.h"
+#include "store/executor/drain.h"
 #include "store/large_values/large_elements.h"
 #include "store/records/follow.h"
 #include "types/hash/hash_fields.h"

@@ -2,8 +2,8 @@
 
 #include "store/commands/arguments.h"
 #include "store/large_values/large_elements.h"
-#include "store/tree/wide_leaf.h"
-#include "store/values/element_value.h"
+#include "store/tree/elements.h"
+#include "store/values/string_value.h"
 
 bool hash_put(struct collection *hash, struct slice field, struct element_value value,
               uint64_t expires_ms)

@@ -1,5 +1,5 @@
 /*
- * Writes the fields of a hash. store/values/field_expiry.h reads them, and explains how they
+ * Writes the fields of a hash. store/values/expiry.h reads them, and explains how they
  * expire.
  *
  * Writing a value removes the expiry of its field, unless the command keeps it.
@@ -7,7 +7,7 @@
 #ifndef TYPES_HASH_HASH_FIELDS_H
 #define TYPES_HASH_HASH_FIELDS_H
 
-#include "store/values/field_expiry.h"
+#include "store/values/expiry.h"
 
 struct store;
 
@@ -22,7 +22,7 @@ bool hash_delete(struct collection *hash, struct slice field);
 void set_field_expiry(struct store *store, struct collection *hash, const struct element *field,
                       struct slice name, uint64_t expires_ms);
 
-/* Puts the value of a field that exists: an outline_function (store/executor/outline.h). */
+/* Puts the value of a field that exists: an outline_function (store/executor/drain.h). */
 void put_outlined_field(struct store *store, struct slice key, struct slice name);
 
 #endif

@@ -1,5 +1,5 @@
 /* The fields of a hash, for undo. */
-#include "store/values/element_value.h"
+#include "store/values/string_value.h"
 #include "types/hash/hash_fields.h"
 #include "types/hash/hash_kind.h"
 

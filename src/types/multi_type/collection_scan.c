@@ -7,7 +7,7 @@
 #include "base/glob.h"
 #include "store/commands/operations.h"
 #include "store/large_values/large_elements.h"
-#include "store/values/field_expiry.h"
+#include "store/values/expiry.h"
 #include "store/values/value_kind.h"
 #include "types/multi_type/multi_type.h"
 #include "types/sorted_set/sorted_set.h"

@@ -18,7 +18,7 @@
 #include "store/large_values/large_elements.h"
 #include "store/records/follow.h"
 #include "store/slots/ownership.h"
-#include "store/values/field_expiry.h"
+#include "store/values/expiry.h"
 #include "types/list/list_commands.h"
 #include "types/multi_type/multi_type.h"
 #include "types/sorted_set/sorted_set.h"

@@ -1,7 +1,7 @@
 /* Compares, merges and patches the types whose elements have names. The functions are declared in
  * repair.h. */
 #include "base/hash.h"
-#include "store/values/element_value.h"
+#include "store/values/string_value.h"
 #include "types/transfer.h"
 
 /* The names of the members that may differ between two collections. A name may come twice. */

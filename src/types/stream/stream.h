@@ -16,7 +16,7 @@
  *                │ others: number of fields │ name │ value │ …
  *
  * Numbers are varints: seven bits per byte, lowest first. A name or value is its size and its
- * bytes. A large value (element_value.h) is empty here, with its size written in two bytes. Its
+ * bytes. A large value (string_value.h) is empty here, with its size written in two bytes. Its
  * handle is a record whose key has the entry's id and the field's index (u32, big-endian).
  *
  * All servers have the same blocks, since only commands decide where one ends. A stream exists

@@ -1,5 +1,5 @@
 /* Argument parsers and reply writers that several stream commands share. */
-#include "store/executor/outline.h"
+#include "store/executor/drain.h"
 #include "store/large_values/large_elements.h"
 #include "store/records/follow.h"
 #include "types/stream/stream_commands.h"

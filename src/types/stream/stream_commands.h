@@ -73,7 +73,7 @@ bool xadd_has_producer(struct reader arguments);
 bool read_stream(struct store *store, struct slice key, struct stream *ret_stream);
 bool open_stream(struct store *store, struct slice key, struct stream *ret_stream);
 
-/* Begins the reply of a write that returns entries: executor/outline.h. */
+/* Begins the reply of a write that returns entries: store/executor/drain.h. */
 void outline_entries(struct store *store);
 
 /* Finds the group, or puts NOGROUP and returns false. */

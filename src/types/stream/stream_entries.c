@@ -2,7 +2,7 @@
 #include "types/stream/stream.h"
 
 #include "base/assert.h"
-#include "store/values/element_value.h"
+#include "store/values/string_value.h"
 #include "types/stream/stream_groups.h"
 
 /* A larger distance between ids begins a new block. */

@@ -10,7 +10,7 @@
 
 #include "base/memory.h"
 #include "base/pause.h"
-#include "store/values/element_value.h"
+#include "store/values/string_value.h"
 #include "types/dump/needs.h"
 #include "types/rdb/write.h"
 #include "types/stream/stream_groups.h"

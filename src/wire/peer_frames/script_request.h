@@ -30,7 +30,7 @@
 
 #include "base/bytes.h"
 #include "base/pause.h"
-#include "store/values/shard_state.h"
+#include "store/values/map.h"
 
 enum {
     SCRIPT_UPLOADED = 251,

@@ -14,7 +14,7 @@
 #include "store/encoding/command_iterator.h"
 #include "store/encoding/reply_value.h"
 #include "store/feature.h"
-#include "store/values/element_value.h"
+#include "store/values/string_value.h"
 #include "types/dump/dump.h"
 #include "types/dump/needs.h"
 #include "types/effects/effects.h"

@@ -5,7 +5,7 @@
 #include "search/state/index/engine.h"
 #include "store/commands/call.h"
 #include "store/commands/check.h"
-#include "store/kv/compaction.h"
+#include "store/kv/kv.h"
 #include "store/large_values/uploads.h"
 #include "store/tree/tree_memory.h"
 

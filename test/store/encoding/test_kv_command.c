@@ -347,7 +347,7 @@ static void random_bytes_never_crash_the_decoders(void **state)
     }
 }
 
-/* The parts that each operation needs and may have. This repeats the table in operation_parts.c on
+/* The parts that each operation needs and may have. This repeats the table in operation_rows.c on
  * purpose. */
 static const struct {
     uint16_t required;

@@ -1,7 +1,7 @@
 /* Compaction reaches the blocks of every kind of value, and changes nothing else. */
 #include "../kv_words.h"
 #include "base/slabs.h"
-#include "store/kv/compaction.h"
+#include "store/kv/kv.h"
 #include "store/tree/tree_memory.h"
 
 enum { ROUNDS = 3000, VALUE_SIZE = 300, SLACK = 200 * 1024 };

@@ -1,4 +1,4 @@
-/* The largest keys and the memory of prefixes: store/kv/memory_scan.c and breakdown.c. */
+/* The largest keys and the memory of prefixes: store/kv/memory_scan.c. */
 #include "../kv_snapshots.h"
 #include "base/limits.h"
 #include "store/kv/memory_scan.h"

@@ -1,6 +1,6 @@
 /* Sessions: retried, late and stale writes, limits and eviction. */
 #include "../kv_driver.h"
-#include "store/encoding/session_id.h"
+#include "store/encoding/command.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

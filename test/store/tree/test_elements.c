@@ -5,7 +5,6 @@
 #include "base/memory.h"
 #include "base/prng.h"
 #include "store/tree/elements.h"
-#include "store/tree/wide_leaf.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -2,7 +2,7 @@
 
 #include "base/number.h"
 #include "search/state/suggestions/summaries.h"
-#include "store/values/modules.h"
+#include "store/values/value_kind.h"
 #include "types/effects/compare.h"
 
 /* ---- replicas ---- */

@@ -3,7 +3,6 @@
 #include "tools/migrate/from_redis/source.h"
 
 #include "base/number.h"
-#include "store/values/modules.h"
 #include "store/values/value_kind.h"
 #include "tools/migrate/from_redis/dumps.h"
 #include "tools/migrate/from_redis/loss_review.h"

@@ -3,7 +3,7 @@
 #include "base/fixed_text.h"
 #include "base/memory.h"
 #include "store/commands/call.h"
-#include "store/values/modules.h"
+#include "store/values/value_kind.h"
 #include "tools/migrate/from_redis/source_modules.h"
 #include "tools/migrate/from_redis/user_rules.h"
 

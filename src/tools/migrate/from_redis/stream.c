@@ -9,7 +9,7 @@
 #include "search/state/suggestions/suggestions.h"
 #include "store/commands/call.h"
 #include "store/encoding/command_row.h"
-#include "store/values/modules.h"
+#include "store/values/value_kind.h"
 #include "tools/migrate/from_redis/index_copy.h"
 #include "types/dump/index_record.h"
 

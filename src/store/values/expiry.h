@@ -11,8 +11,8 @@
  * The expiry is stored in the field's element, so copies, snapshots and the digest include it. A
  * second tree ordered by time would store every name twice.
  */
-#ifndef STORE_VALUES_FIELD_EXPIRY_H
-#define STORE_VALUES_FIELD_EXPIRY_H
+#ifndef STORE_VALUES_EXPIRY_H
+#define STORE_VALUES_EXPIRY_H
 
 #include "store/values/collection.h"
 
