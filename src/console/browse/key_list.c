@@ -18,13 +18,6 @@
 
 enum { LISTED_KEYS_MAX = 1000 }; /* on a page, if the request asks for more than usual */
 
-static const struct items *database_items(const struct map *map, unsigned database)
-{
-    static const struct items none = {
-        .elements = {.is_sorted = true, .has_values = true, .has_items = true}};
-    return database < map->database_count ? &map->databases[database].items : &none;
-}
-
 /* ---- keyspaces ---- */
 
 static void put_keyspace(struct buf *out, const char *name, bool may_count,
@@ -45,7 +38,7 @@ static void put_databases(struct query *query)
     viewer.is_etcd = false;
     const bool may_count = viewer_may_read_all(&viewer, slice_of(NULL, 0));
     for (unsigned i = 0; i < DATABASES; i++) {
-        const struct items *items = database_items(query->map, i);
+        const struct items *items = map_items(query->map, i);
         const bool is_empty = may_count && items_count(items) == 0;
         if (viewer_may_select(&viewer, i) && (i == 0 || !is_empty)) {
             char name[12];
@@ -311,7 +304,7 @@ enum route_step route_keys(struct query *query)
     struct walk walk = {
         .query = query,
         .items = query->viewer.is_etcd ? etcd_current_keys(query->map)
-                                       : database_items(query->map, query->viewer.database),
+                                       : map_items(query->map, query->viewer.database),
         .prefix = match.size > 0 ? glob_prefix(match) : query_text(query, PARAMETER_PREFIX),
     };
     if (match.size > 0 && query_text(query, PARAMETER_PREFIX).size > 0) {

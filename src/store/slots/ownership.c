@@ -8,11 +8,6 @@
 #include "store/slots/records.h"
 #include "store/slots/scope.h"
 
-bool shard_owns_key(const struct map *map, struct slice key)
-{
-    return shard_state_owns_key(&map->shard, key);
-}
-
 int shard_find_foreign_slot(const struct shard_state *shard, const struct command *command)
 {
     /* The commonest commands need no iterator. */

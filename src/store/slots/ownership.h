@@ -7,9 +7,6 @@
 
 #include "store/commands/store.h"
 
-/* Whether the map, which belongs to a shard, may have this key in database 0. */
-bool shard_owns_key(const struct map *map, struct slice key);
-
 /* Returns a slot that a checked command needs and the shard does not own, or -1. The command must
  * not be a batch. */
 int shard_find_foreign_slot(const struct shard_state *shard, const struct command *command);
