@@ -43,4 +43,16 @@ test(
     kwargs: unit,
 )
 
+# All of the store without a feature. It does not link if any function of the store calls one.
+test(
+    'kv_core_only',
+    executable(
+        'test_core_only', 'test_core_only.c', '../../src/features_store.c',
+        c_args: ['-DKVAPP_CORE_ONLY', '-O2'], # like features_store_lib
+        link_whole: store_lib,
+        dependencies: [base, cmocka],
+    ),
+    kwargs: unit,
+)
+
 benchmark('kv', executable('bench_kv', 'kv/bench_kv.c', dependencies: [state]))
