@@ -93,14 +93,11 @@ void acl_explain_takeover(const struct front *front, char *text, size_t size)
 
 bool keyspaces_may_select(const struct client_connection *connection, unsigned database)
 {
+    static const struct command_row select_row = {.name = "select"};
     char number[12];
     (void)snprintf(number, sizeof number, "%u", database);
-    const struct slice words[] = {slice_of_string("select"), slice_of_string(number)};
-    const struct access_request request = {
-        .row = redis_find_name(connection->front->users->index, words[0]),
-        .arguments = words,
-        .count = 2,
-    };
+    const struct slice words[] = {slice_of_string(select_row.name), slice_of_string(number)};
+    const struct access_request request = {.row = &select_row, .arguments = words, .count = 2};
     size_t place;
     return database == 0 ||
            user_check(connection->account->user, &login_accounts(connection)->commands, &request,

@@ -28,6 +28,7 @@ struct tried {
     const struct client_connection *connection;
     struct access_request request;
     struct login_refusal *refusal;
+    struct command_row missing_row; /* see find_row */
 };
 
 /* Notes a refusal for ACL LOG, whose reasons are those of Redis. */
@@ -151,12 +152,16 @@ static bool may_call(struct tried *tried, const struct command *command)
     return is_allowed;
 }
 
-static const struct command_row *find_row(const struct tried *tried, const char *name)
+/* A server without Redis lacks some rows. The rules still know their names. */
+static const struct command_row *find_row(struct tried *tried, const char *name)
 {
     const struct command_row *row =
         redis_find_name(tried->connection->front->users->index, slice_of_string(name));
-    CHECK(row != NULL);
-    return row;
+    if (row != NULL) {
+        return row;
+    }
+    (void)snprintf(tried->missing_row.name, sizeof tried->missing_row.name, "%s", name);
+    return &tried->missing_row;
 }
 
 /* `command` has passed command_check, and is not a batch. */

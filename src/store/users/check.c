@@ -21,6 +21,9 @@ static bool has_first_argument(const struct selector *selector, int command, str
 static bool may_run(const struct selector *selector, int command,
                     const struct access_request *request)
 {
+    if (command == ACCESS_NONE) { /* The server lacks the feature that has the command. */
+        return selector->has_later_commands;
+    }
     return (request->row->flags & ROW_NO_AUTH) != 0 ||
            command_set_has(&selector->allowed, command) ||
            (request->count > 1 && has_first_argument(selector, command, request->arguments[1]));
