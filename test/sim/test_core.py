@@ -24,11 +24,18 @@ def expect_work(env: Environment, minimums: dict[str, int], *words: str) -> None
     """The runs must pass. Each key of `minimums` follows a number in their report."""
     done = subprocess.run((env.binary, "sim", "--jobs", "1") + words, capture_output=True,
                           check=False, text=True)
-    expect(done.returncode == 0, done.stdout[-3000:] + done.stderr[-3000:])
+    expect(done.returncode == 0, done.stderr[-1000:] + done.stdout[-800:])
     for name, minimum in minimums.items():
         found = re.search(r"(\d+) +" + re.escape(name), done.stdout)
-        expect(found and int(found[1]) >= minimum, "fewer than %d: %s" % (minimum, name),
-               done.stdout)
+        count = int(found[1]) if found else 0
+        expect(count >= minimum, "%d %s, instead of at least %d" % (count, name, minimum))
+
+
+def symbols_of(types: str, *paths: str) -> set[str]:
+    """The symbols whose type is one of these letters of nm."""
+    listed = subprocess.run(("nm", "--format=posix") + paths, capture_output=True, check=True,
+                            text=True).stdout
+    return set(re.findall(r"^([a-z]\w+) [%s] " % types, listed, re.MULTILINE))
 
 
 @case(timeout=150, only="portable")
@@ -38,7 +45,7 @@ def seeds_pass_with_requests_and_faults(env: Environment) -> None:
         "connections stalled by a blocked link": 1, "a state restored from a snapshot": 1,
         "a joint membership entered and left": 1, "a retried write answered from its session": 1,
         "a key that expired": 1, "a rewound state with the cluster's digest": 1,
-    }, "--seeds", "1..16", "--duration", "10")
+    }, "--seeds", "1..24", "--duration", "10")
 
 
 @case(timeout=150, only="portable")
@@ -50,6 +57,21 @@ def seeds_with_witnesses_pass(env: Environment) -> None:
 @case(timeout=150, only="portable")
 def seeds_with_accidents_pass(env: Environment) -> None:
     expect_work(env, {"answered": 100, "crashes": 50}, "--seeds", "1..10", "--accidents")
+
+
+@case(timeout=60, only="portable")
+def the_program_has_no_symbol_of_a_feature(env: Environment) -> None:
+    build = os.path.join(os.path.dirname(os.path.abspath(env.binary)), "..", "..", "src")
+    libraries = {path: os.path.basename(os.path.dirname(path))
+                 for path in glob.glob(os.path.join(build, "*", "*.a"))}
+    # Linking makes hidden symbols local, and a static name may equal a feature's global one.
+    statics = symbols_of("tdrb", *(path for path in libraries if libraries[path] not in FEATURES))
+    linked = symbols_of("TDRBtdrb", env.binary) - statics
+    expect("kvapp_node_step" in linked, "the program has no symbols")
+    for feature in FEATURES:
+        symbols = symbols_of("TDRB", *(path for path in libraries if libraries[path] == feature))
+        expect(symbols, "no symbols of", feature)
+        expect_equal(symbols & linked, set(), feature)
 
 
 @case(timeout=60, only="portable")
