@@ -15,7 +15,7 @@
 #include "server/connections/front.h"
 #include "server/http_port/http.h"
 #include "server/server.h"
-#include "wire/http/browser_ports.h"
+#include "wire/http/http_server.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -5,7 +5,7 @@
  */
 #include "base/protobuf.h"
 #include "etcd/gateway/json.h"
-#include "wire/http/http_body.h"
+#include "wire/http/http_request.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

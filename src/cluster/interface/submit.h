@@ -12,7 +12,7 @@
 #define CLUSTER_INTERFACE_SUBMIT_H
 
 #include "cluster/requests/request.h"
-#include "wire/native_frames/found.h"
+#include "wire/native_frames/admin.h"
 
 struct admin_request;
 struct command_row;

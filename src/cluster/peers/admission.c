@@ -23,8 +23,8 @@
 #include "cluster/founding.h"
 #include "cluster/node.h"
 #include "cluster/tls.h"
-#include "wire/peer_frames/admission.h"
 #include "wire/peer_frames/membership.h"
+#include "wire/peer_frames/peer.h"
 
 #include <inttypes.h>
 #include <stdio.h>

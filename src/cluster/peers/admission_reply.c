@@ -10,8 +10,8 @@
 #include "cluster/members/other_cluster.h"
 #include "cluster/node.h"
 #include "cluster/peers/replace_lost.h"
-#include "wire/peer_frames/admission.h"
 #include "wire/peer_frames/membership.h"
+#include "wire/peer_frames/peer.h"
 
 #include <inttypes.h>
 #include <stdio.h>

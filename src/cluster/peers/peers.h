@@ -17,7 +17,6 @@
 #include "io/send_buffer.h"
 #include "log/snapshot.h"
 #include "wire/native_frames/frame_reader.h"
-#include "wire/peer_frames/admission.h"
 #include "wire/peer_frames/peer.h"
 
 struct histogram;

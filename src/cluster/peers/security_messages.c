@@ -6,7 +6,7 @@
 #include "cluster/own_facts.h"
 #include "cluster/protections/protections.h"
 #include "cluster/tls.h"
-#include "wire/peer_frames/protections.h"
+#include "wire/peer_frames/report.h"
 
 /* ---- protections ---- */
 

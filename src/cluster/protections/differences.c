@@ -4,7 +4,7 @@
 #include "cluster/node.h"
 #include "cluster/protections/protections.h"
 #include "io/address.h"
-#include "wire/peer_frames/protections.h"
+#include "wire/peer_frames/report.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -6,7 +6,7 @@
 #include "cluster/node.h"
 #include "cluster/tls.h"
 #include "io/address.h"
-#include "wire/peer_frames/protections.h"
+#include "wire/peer_frames/report.h"
 
 #include <inttypes.h>
 #include <stdio.h>

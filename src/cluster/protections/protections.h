@@ -45,7 +45,7 @@ struct member_values {
     struct member_value at[MEMBERS_MAX];
 };
 
-/* Appends a frame with this server's values (wire/peer_frames/protections.h). At run time, they
+/* Appends a frame with this server's values (wire/peer_frames/report.h). At run time, they
  * change only when `tls.version` does. */
 void protections_encode(const struct kvapp_node *node, struct buf *out);
 

@@ -22,7 +22,7 @@
 #include "cluster/node.h"
 #include "cluster/quarantine/quarantine.h"
 #include "cluster/snapshots/snapshots.h"
-#include "wire/peer_frames/dispute.h"
+#include "wire/peer_frames/report.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -11,7 +11,7 @@
 #include "tools/common/advice.h"
 #include "tools/common/cli.h"
 #include "tools/common/exit_status.h"
-#include "wire/http/browser_ports.h"
+#include "wire/http/http_server.h"
 #include "wire/native_frames/admin.h"
 
 #include <errno.h>

@@ -7,7 +7,7 @@
 #include "shards/internal.h"
 #include "shards/shards.h"
 #include "store/slots/records.h"
-#include "wire/peer_frames/split.h"
+#include "wire/peer_frames/shards.h"
 
 struct kvapp_node;
 

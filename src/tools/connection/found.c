@@ -8,7 +8,7 @@
 #include "config/program/clock.h"
 #include "config/program/config_save.h"
 #include "tools/connection/channel.h"
-#include "wire/native_frames/found.h"
+#include "wire/native_frames/admin.h"
 #include "wire/native_frames/native.h"
 
 #include <inttypes.h>

@@ -32,7 +32,7 @@ struct http_request {
     struct slice origin;
     /* bytes that follow the headers; UINT64_MAX: not known, because of a Transfer-Encoding */
     uint64_t body_size;
-    bool is_chunked; /* The Transfer-Encoding is "chunked": see http_body.h. */
+    bool is_chunked; /* The Transfer-Encoding is "chunked": see struct http_body. */
     /* Metadata for etcd's gateway. */
     bool needs_leader;
     struct slice grpc_timeout;
@@ -84,5 +84,30 @@ bool http_request_login(const struct http_request *request, struct buf *out, str
 
 /* Whether the request comes from the console, which sends `session` even before a login. */
 bool http_is_from_console(const struct http_request *request);
+
+/* ---- the body ---- */
+
+/* The body of an HTTP/1.1 request, of known size or in chunks, as it arrives. */
+
+enum http_body_state {
+    HTTP_BODY_ENDED,
+    HTTP_BODY_BYTES,     /* of the whole body, or of a chunk */
+    HTTP_BODY_CHUNK_END, /* the empty line after the bytes of a chunk */
+    HTTP_BODY_CHUNK_SIZE,
+    HTTP_BODY_TRAILERS,
+    HTTP_BODY_MALFORMED,
+};
+
+struct http_body {
+    enum http_body_state state;
+    bool is_chunked;
+    uint64_t left; /* in HTTP_BODY_BYTES */
+};
+
+struct http_body http_body_of(const struct http_request *request);
+
+/* Decodes `bytes` and appends the content to `out`, unless that is NULL. Returns the number of
+ * bytes consumed, which excludes an incomplete line and anything after the body. */
+size_t http_body_take(struct http_body *body, struct slice bytes, struct buf *out);
 
 #endif

@@ -2,6 +2,7 @@
 
 #include "kvapp/err.h"
 
+#include <stddef.h>
 #include <time.h>
 
 /* ---- requests ---- */
@@ -118,4 +119,26 @@ void http_put_chunk(const struct http_server *server, struct slice bytes, struct
         buf_append_slice(out, bytes);
         buf_append(out, "\r\n", 2);
     }
+}
+
+/* ---- ports ---- */
+
+/* The "bad ports" of https://fetch.spec.whatwg.org/#port-blocking */
+static const uint16_t refused[] = {
+    1,    7,    9,    11,   13,   15,   17,   19,   20,   21,   22,   23,    25,   37,
+    42,   43,   53,   69,   77,   79,   87,   95,   101,  102,  103,  104,   109,  110,
+    111,  113,  115,  117,  119,  123,  135,  137,  139,  143,  161,  179,   389,  427,
+    465,  512,  513,  514,  515,  526,  530,  531,  532,  540,  548,  554,   556,  563,
+    587,  601,  636,  989,  990,  993,  995,  1719, 1720, 1723, 2049, 3659,  4045, 4190,
+    5060, 5061, 6000, 6566, 6665, 6666, 6667, 6668, 6669, 6679, 6697, 10080,
+};
+
+bool browsers_refuse_port(uint32_t port)
+{
+    for (size_t i = 0; i < sizeof refused / sizeof refused[0]; i++) {
+        if (refused[i] == port) {
+            return true;
+        }
+    }
+    return false;
 }

@@ -15,7 +15,9 @@
 #ifndef WIRE_HTTP_HTTP_SERVER_H
 #define WIRE_HTTP_HTTP_SERVER_H
 
-#include "wire/http/http_body.h"
+#include "wire/http/http_request.h"
+
+#include <stdint.h>
 
 /* A zeroed struct is a new connection. The caller frees `unread`. */
 struct http_server {
@@ -62,5 +64,12 @@ void http_put_last_body(const char *type, struct slice body, struct buf *out);
  * the connection does. */
 void http_begin_chunks(struct http_server *server, const char *type, struct buf *out);
 void http_put_chunk(const struct http_server *server, struct slice bytes, struct buf *out);
+
+/* ---- ports ---- */
+
+/* Browsers block the ports of some other protocols. One of these is 10080, a server's default HTTP
+ * port. */
+
+bool browsers_refuse_port(uint32_t port);
 
 #endif

@@ -51,7 +51,7 @@ enum frame_type {
     FRAME_ACTIVITY_RESPONSE = 42,
     FRAME_LOG_REQUEST = 48, /* wire/native_frames/log.h */
     FRAME_LOG_RESPONSE = 49,
-    FRAME_FOUND_REQUEST = 68, /* wire/native_frames/found.h */
+    FRAME_FOUND_REQUEST = 68, /* wire/native_frames/admin.h */
     FRAME_FOUND_RESPONSE = 69,
     /* Between servers: wire/peer_frames/peer.h. */
     FRAME_PEER_HELLO = 7,
@@ -78,21 +78,21 @@ enum frame_type {
     /* Between servers: wire/peer_frames/report.h. */
     FRAME_REPORT_REQUEST = 37,
     FRAME_REPORT_RESPONSE = 38,
-    /* Between servers: wire/peer_frames/admission.h. */
+    /* Between servers: wire/peer_frames/peer.h. */
     FRAME_ADMISSION_REQUEST = 43,
     FRAME_ADMISSION_RESPONSE = 44,
-    FRAME_USERS_APPLIED = 45, /* Between servers: wire/peer_frames/peer.h. */
+    FRAME_USERS_APPLIED = 45,
     FRAME_KEY_USES = 46,
     FRAME_QUARANTINE_REPORT = 47, /* Between servers: wire/peer_frames/quarantine.h. */
     /* Between servers: wire/peer_frames/leases.h. */
     FRAME_RENEW_REQUEST = 50,
     FRAME_RENEW_RESPONSE = 51,
     FRAME_RENEWAL_SET = 52,
-    FRAME_PROTECTIONS = 53, /* Between servers: wire/peer_frames/protections.h. */
+    FRAME_PROTECTIONS = 53, /* Between servers: wire/peer_frames/report.h. */
     /* Between servers: wire/peer_frames/peer.h. */
     FRAME_COPY_REQUEST = 54,
     FRAME_COPY_RESPONSE = 55,
-    FRAME_DISPUTE_NOTICE = 56, /* Between servers: wire/peer_frames/dispute.h. */
+    FRAME_DISPUTE_NOTICE = 56, /* Between servers: wire/peer_frames/report.h. */
     /* Between servers: wire/peer_frames/peer.h. */
     FRAME_OBSTACLE_NOTICE = 57,
     FRAME_REVOKED_KEYS = 58,
@@ -105,7 +105,7 @@ enum frame_type {
     FRAME_SHARD_RELAY = 64,
     FRAME_SHARD_RELAY_RESULT = 65,
     FRAME_INTRODUCTION = 66, /* Between servers: wire/peer_frames/peer.h. */
-    FRAME_SPLIT_NOTICE = 67, /* Between servers: wire/peer_frames/split.h. */
+    FRAME_SPLIT_NOTICE = 67, /* Between servers: wire/peer_frames/shards.h. */
     /* Between shards: wire/peer_frames/shards.h. */
     FRAME_SHARD_QUERY = 70,
     FRAME_SHARD_QUERY_RESULT = 71,

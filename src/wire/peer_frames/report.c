@@ -29,3 +29,30 @@ static void report_response_fields(struct codec *codec, struct report_response *
 }
 
 DEFINE_MESSAGE(report_response, FRAME_REPORT_RESPONSE)
+
+/* ---- security settings ---- */
+
+static void peer_protections_fields(struct codec *codec, struct peer_protections *protections)
+{
+    codec_count(codec, &protections->count, PEER_PROTECTIONS_MAX);
+    for (size_t i = 0; i < protections->count; i++) {
+        codec_sized(codec, &protections->at[i].option);
+        codec_sized(codec, &protections->at[i].value);
+    }
+}
+
+DEFINE_MESSAGE(peer_protections, FRAME_PROTECTIONS)
+
+/* ---- diverged states ---- */
+
+/*
+ *     DisputeNotice   index u64 │ kind u32
+ */
+
+static void dispute_notice_fields(struct codec *codec, struct dispute_notice *notice)
+{
+    codec_u64(codec, &notice->index);
+    codec_enum(codec, &notice->kind, DISPUTE_NOTICE_KINDS);
+}
+
+DEFINE_MESSAGE(dispute_notice, FRAME_DISPUTE_NOTICE)

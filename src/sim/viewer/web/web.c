@@ -21,7 +21,6 @@
 #include "sim/viewer/scenes.h"
 #include "sim/viewer/web/replay.h"
 #include "sim/viewer/web/watch.h"
-#include "wire/http/browser_ports.h"
 #include "wire/http/http_server.h"
 
 #include <inttypes.h>
