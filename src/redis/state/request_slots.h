@@ -2,7 +2,6 @@
 #ifndef REDIS_STATE_REQUEST_SLOTS_H
 #define REDIS_STATE_REQUEST_SLOTS_H
 
-#include "base/local_keys.h"
 #include "base/slots.h"
 #include "redis/state/handlers.h"
 

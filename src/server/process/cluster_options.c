@@ -1,6 +1,6 @@
 #include "server/process/cluster_options.h"
 
-#include "base/local_keys.h"
+#include "base/slots.h"
 
 static bool read_password(const struct options *options, char password[PASSWORD_SIZE], char *error,
                           size_t error_size)

@@ -1,6 +1,6 @@
 #include "shards/redis_cluster/slot_report.h"
 
-#include "base/local_keys.h"
+#include "base/slots.h"
 #include "redis/replicas/replication.h"
 #include "redis/state/request_slots.h"
 #include "shards/shards.h"

@@ -1,6 +1,6 @@
 #include "store/records/settings.h"
 
-#include "base/local_keys.h"
+#include "base/slots.h"
 #include "store/commands/arguments.h"
 #include "store/commands/call.h"
 #include "store/feature.h"

@@ -1,7 +1,7 @@
 #include "store/slots/ownership.h"
 
-#include "base/local_keys.h"
 #include "base/mutation.h"
+#include "base/slots.h"
 #include "store/commands/arguments.h"
 #include "store/encoding/command_iterator.h"
 #include "store/executor/fork_notes.h"

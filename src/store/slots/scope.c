@@ -1,6 +1,6 @@
 #include "store/slots/scope.h"
 
-#include "base/local_keys.h"
+#include "base/slots.h"
 #include "store/encoding/command_iterator.h"
 #include "store/records/trust.h"
 #include "store/slots/records.h"

@@ -2,8 +2,8 @@
  * KV.SHARD and KV.SHARDS, which change and return a shard's records, and the two commands of Redis
  * Cluster that look at the keys of a slot.
  */
-#include "base/local_keys.h"
 #include "base/number.h"
+#include "base/slots.h"
 #include "store/commands/arguments.h"
 #include "store/commands/call.h"
 #include "store/kv/etcd_databases.h"

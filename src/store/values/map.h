@@ -11,7 +11,6 @@
 #define STORE_VALUES_MAP_H
 
 #include "base/limits.h"
-#include "base/local_keys.h"
 #include "base/slots.h"
 #include "store/tree/items.h"
 #include "store/values/changes.h"

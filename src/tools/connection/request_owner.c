@@ -1,7 +1,7 @@
 #include "tools/connection/request_owner.h"
 
-#include "base/local_keys.h"
 #include "base/number.h"
+#include "base/slots.h"
 #include "store/commands/command_table.h"
 
 enum { SCRIPT_KEYS_AT = 3 };

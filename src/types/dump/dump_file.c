@@ -1,8 +1,8 @@
 #include "types/dump/dump_file.h"
 
 #include "base/amounts.h"
-#include "base/local_keys.h"
 #include "base/pause.h"
+#include "base/slots.h"
 #include "base/version.h"
 #include "store/records/users.h"
 #include "store/values/expiry.h"
