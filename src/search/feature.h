@@ -8,7 +8,7 @@
 #include "search/indexer/linker.h"
 #include "search/indexer/searches.h"
 #include "search/search_front.h"
-#include "search/state/definitions/shared_catalog.h"
+#include "search/state/definitions/catalog.h"
 #include "search/state/index/hold.h"
 #include "server/feature.h"
 #include "store/feature.h"

@@ -37,7 +37,6 @@ search_state_sources = search_state_row_sources + files(
     'state/definitions/drop.c',
     'state/definitions/parser.c',
     'state/definitions/schema.c',
-    'state/definitions/shared_catalog.c',
     'state/definitions/synonyms.c',
     'state/error.c',
     'state/exact_number.c',

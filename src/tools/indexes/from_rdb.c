@@ -13,7 +13,7 @@
 
 #include "base/decimal.h"
 #include "base/double_bits.h"
-#include "search/state/definitions/synonym_list.h"
+#include "search/state/definitions/synonyms.h"
 #include "types/rdb/format.h"
 
 #include <inttypes.h>

@@ -1,7 +1,7 @@
 #include "tools/indexes/index_commands.h"
 
 #include "search/state/definitions/schema.h"
-#include "search/state/definitions/synonym_list.h"
+#include "search/state/definitions/synonyms.h"
 #include "search/state/words.h"
 
 bool index_list_next(struct slice *list, struct index_command *ret_command)

@@ -1,7 +1,7 @@
 /* Converts between the one FT._SYNREPLACE that a list has for an index, and the forms of Redis. */
 #include "tools/indexes/index_commands.h"
 
-#include "search/state/definitions/synonym_list.h"
+#include "search/state/definitions/synonyms.h"
 #include "search/state/words.h"
 
 void index_list_add_synonyms(struct buf *list, struct slice index, struct slice pairs)

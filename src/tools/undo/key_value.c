@@ -3,7 +3,7 @@
 #include "base/amounts.h"
 #include "etcd/state/layout.h"
 #include "search/state/definitions/catalog.h"
-#include "search/state/definitions/synonym_list.h"
+#include "search/state/definitions/synonyms.h"
 #include "store/values/expiry.h"
 #include "store/values/string_value.h"
 #include "types/dump/dump.h"

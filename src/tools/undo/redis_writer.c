@@ -10,7 +10,7 @@
 #include "config/program/clock.h"
 #include "config/program/interrupt.h"
 #include "search/state/definitions/catalog.h"
-#include "search/state/definitions/synonym_list.h"
+#include "search/state/definitions/synonyms.h"
 #include "store/commands/call.h"
 #include "tools/indexes/index_commands.h"
 #include "tools/transfer/import_keys.h"

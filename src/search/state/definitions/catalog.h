@@ -5,6 +5,7 @@
 
 #include "search/state/definitions/schema.h"
 #include "store/commands/store.h"
+#include "store/feature.h"
 
 enum { INDEX_NAME_SIZE_MAX = 500 };
 
@@ -79,5 +80,19 @@ void catalog_put_command(enum catalog_kind kind, const struct catalog_entry *ent
  * also has its size. */
 void catalog_list_commands(enum catalog_kind kind, const struct catalog_entry *entry,
                            bool may_skip_scan, struct buf *commands);
+
+/* ---- with shards ---- */
+
+/* What the catalog of a sharded cluster may contain. Without shards, these functions accept
+ * everything. They return false with an error. */
+
+bool shards_accept_definition(const struct map *map, const struct schema *schema,
+                              struct search_error *error);
+
+/* `list` is about to replace `old_list`. */
+bool shards_accept_synonyms(const struct map *map, struct slice old_list, struct slice list,
+                            struct search_error *error);
+
+extern const struct catalog_hooks catalog_hooks;
 
 #endif

@@ -1,5 +1,5 @@
 /* A list has one canonical form, so the order of the commands that built it does not matter. */
-#include "search/state/definitions/synonym_list.h"
+#include "search/state/definitions/synonyms.h"
 
 #include "base/pause.h"
 #include "base/sorter.h"

@@ -9,7 +9,6 @@
 #include "search/state/definitions/catalog.h"
 #include "search/state/definitions/drop.h"
 #include "search/state/definitions/schema.h"
-#include "search/state/definitions/shared_catalog.h"
 #include "search/state/ft_commands/catalog_change.h"
 #include "search/state/ft_commands/synonym_commands.h"
 #include "search/state/merge/search_parts.h"

@@ -1,7 +1,6 @@
 #include "search/state/ft_commands/synonym_commands.h"
 
-#include "search/state/definitions/shared_catalog.h"
-#include "search/state/definitions/synonym_list.h"
+#include "search/state/definitions/catalog.h"
 #include "search/state/definitions/synonyms.h"
 #include "search/state/ft_commands/catalog_change.h"
 #include "store/commands/arguments.h"
