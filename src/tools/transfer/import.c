@@ -24,8 +24,8 @@
 #include "tools/transfer/import_lz4.h"
 #include "tools/transfer/report_losses.h"
 #include "types/dump/index_record.h"
-#include "types/rdb/foreign.h"
 #include "types/rdb/module.h"
+#include "types/rdb/value.h"
 
 #include <errno.h>
 #include <fcntl.h>

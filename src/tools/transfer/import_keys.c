@@ -7,7 +7,7 @@
 #include "store/commands/call.h"
 #include "store/encoding/reply_value.h"
 #include "tools/transfer/fingerprint.h"
-#include "types/json/comparison.h"
+#include "types/json/equality.h"
 #include "types/rdb/module.h"
 
 #include <inttypes.h>

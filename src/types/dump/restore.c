@@ -16,8 +16,8 @@
 #include "base/prefault.h"
 #include "store/values/usage.h"
 #include "types/rdb/file.h"
-#include "types/rdb/foreign.h"
 #include "types/rdb/module.h"
+#include "types/rdb/value.h"
 #include "types/rdb/write.h"
 
 enum {

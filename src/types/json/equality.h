@@ -7,6 +7,7 @@
 #ifndef TYPES_JSON_EQUALITY_H
 #define TYPES_JSON_EQUALITY_H
 
+#include "base/bytes.h"
 #include "types/json/document.h"
 
 struct equality {
@@ -20,5 +21,17 @@ struct equality {
 };
 
 bool equality_holds(struct equality *equality, const uint8_t *a, const uint8_t *b);
+
+/* ---- texts ---- */
+
+/* Compares JSON texts for `migrate --verify`. The order of members is ignored, because Redis
+ * changes it when it deletes one. */
+
+/* Hashes the content, with every bit of its numbers. A number with more digits than a double needs
+ * differs from the nearest double, because Valkey keeps those digits. */
+uint64_t document_fingerprint(struct slice text);
+
+/* Whether the text has such a number, other than a 64-bit integer, so that kvapp rounds it. */
+bool document_loses_digits(struct slice text);
 
 #endif

@@ -1,7 +1,7 @@
 #include "types/json/json_kind.h"
 
-#include "types/json/comparison.h"
 #include "types/json/document.h"
+#include "types/json/equality.h"
 
 /* Returns the number of the root's children, or 1 for a scalar. */
 static uint64_t length(const struct collection *collection)

@@ -27,7 +27,7 @@ enum rdb_kind {
     RDB_KIND_HASH_EXPIRING, /* Some fields expire. */
     RDB_KIND_STREAM,
     RDB_KIND_MODULE,       /* of a module that kvapp lacks. Its elements are not returned. */
-    RDB_KIND_FOREIGN,      /* The same for a type that kvapp does not have: foreign.h. */
+    RDB_KIND_FOREIGN,      /* The same for a type that kvapp does not have. */
     RDB_KIND_KNOWN_MODULE, /* plus the enum value_type of a row that has a module */
     RDB_KIND_JSON = RDB_KIND_KNOWN_MODULE + TYPE_JSON,
     RDB_KINDS = RDB_KIND_KNOWN_MODULE + VALUE_TYPES,
@@ -82,5 +82,22 @@ bool rdb_read_value(struct rdb_input *input, uint8_t type, struct rdb_sink *sink
 
 /* stream.c: as rdb_read_value. */
 bool rdb_read_stream(struct rdb_input *input, uint8_t type, struct rdb_sink *sink);
+
+/* ---- foreign types ---- */
+
+/* Types of newer versions of Redis and Valkey that kvapp does not have. They are only skipped. */
+
+struct rdb_foreign {
+    uint8_t type;
+    bool is_valkey;
+    const char *name; /* for users: "a Redis array" */
+    void (*skip)(struct rdb_input *input);
+};
+
+/* Returns NULL if the type is not one of these. */
+const struct rdb_foreign *rdb_foreign_of(const struct rdb_input *input, uint8_t type);
+
+/* Returns the name of a type whose number is known but whose layout is not; otherwise NULL. */
+const char *rdb_unreadable_name(const struct rdb_input *input, uint8_t type);
 
 #endif

@@ -196,7 +196,7 @@ void execute_xrevrange(struct store *store, struct reader *arguments, struct rep
 void execute_xsetid(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_xtrim(struct store *store, struct reader *arguments, struct reply *reply);
 
-/* ---- read_waits.c, group_reader.c: members of struct wait_queries ---- */
+/* ---- read_waits.c: members of struct wait_queries ---- */
 
 void wait_fix_stream_ids(struct store *store, struct slice command, struct buf *ret_command);
 bool wait_can_read_group(struct store *store, struct slice command, uint64_t now_ms);

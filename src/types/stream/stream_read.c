@@ -16,7 +16,7 @@
 #include "store/executor/executor.h"
 #include "store/executor/fork_notes.h"
 #include "store/values/savepoint.h"
-#include "types/stream/read_wanted.h"
+#include "types/stream/read_request.h"
 #include "types/stream/stream_idle.h"
 
 enum {

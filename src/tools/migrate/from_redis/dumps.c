@@ -2,7 +2,7 @@
 
 #include "base/limits.h"
 #include "store/values/value_kind.h"
-#include "types/json/comparison.h"
+#include "types/json/equality.h"
 #include "types/rdb/file.h"
 
 #include <inttypes.h>
