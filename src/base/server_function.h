@@ -10,7 +10,7 @@
 
 #ifdef KVAPP_CLIENT_LIBRARY
 #define ON_SERVER(function) ((typeof(&(function)))1)
-#define SERVER_OBJECT(object) NULL
+#define SERVER_OBJECT(object) ((typeof(&(object)))NULL)
 #else
 #define ON_SERVER(function) (function)
 #define SERVER_OBJECT(object) (&(object)) /* the same for a table of such functions */
