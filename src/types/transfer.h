@@ -52,7 +52,7 @@ struct value_transfer {
     /* Optional. Hashes an element of forms[0] for `migrate --verify`, if equal values may differ in
      * their bytes. */
     uint64_t (*fingerprint)(struct slice element);
-    /* The reply to OBJECT ENCODING. */
+    /* The reply to OBJECT ENCODING. A type with a `module` has none, and is always "raw". */
     const char *(*encoding)(const struct item *item, uint8_t rdb_type);
     struct load_form forms[LOAD_FORMS_MAX];
 

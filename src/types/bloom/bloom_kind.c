@@ -7,13 +7,6 @@ static uint64_t length(const struct collection *collection)
     return bloom_totals(&bloom).items;
 }
 
-static const char *encoding(const struct item *item, uint8_t rdb_type)
-{
-    (void)item;
-    (void)rdb_type;
-    return "raw";
-}
-
 /* A filter does not store its items, so the console shows the header and the blocks. */
 static struct shown_element show(const struct element *element)
 {
@@ -30,7 +23,6 @@ static const struct value_transfer transfer = {
     .dump = ON_SERVER(bloom_dump),
     .dump_size = ON_SERVER(bloom_dump_size),
     .fingerprint = ON_SERVER(bloom_part_fingerprint),
-    .encoding = ON_SERVER(encoding),
     .forms = {{.word = "mbbloom--",
                .width = 1,
                .prepare = ON_SERVER(bloom_prepare_load),

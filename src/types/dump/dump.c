@@ -20,7 +20,8 @@ enum rdb_type dump_type(const struct item *item, uint64_t time_ms)
 
 const char *dump_encoding(const struct item *item, uint64_t time_ms)
 {
-    return value_transfer(item->type)->encoding(item, (uint8_t)dump_type(item, time_ms));
+    const uint8_t rdb_type = (uint8_t)dump_type(item, time_ms);
+    return rdb_type == RDB_MODULE ? "raw" : value_transfer(item->type)->encoding(item, rdb_type);
 }
 
 uint64_t dump_weight(const struct item *item)

@@ -11,13 +11,6 @@ static uint64_t length(const struct collection *collection)
     return packed_is_container(root) ? container_length(&document, root) : 1;
 }
 
-static const char *encoding(const struct item *item, uint8_t rdb_type)
-{
-    (void)item;
-    (void)rdb_type;
-    return "raw";
-}
-
 static const struct value_transfer transfer = {
     .module_version = JSON_RDB_TEXT,
     .read_module = ON_SERVER(document_read_module),
@@ -25,7 +18,6 @@ static const struct value_transfer transfer = {
     .dump_size = ON_SERVER(document_dump_size),
     .fingerprint = ON_SERVER(document_fingerprint),
     .emit_diff = ON_SERVER(document_emit_diff),
-    .encoding = ON_SERVER(encoding),
     .forms = {{.word = "rejson-rl",
                .width = 1,
                .is_single = true,

@@ -59,13 +59,6 @@ static bool emit_diff(struct emitter *out, struct emitter_key key, const struct 
 
 /* ---- the row ---- */
 
-static const char *encoding(const struct item *item, uint8_t rdb_type)
-{
-    (void)item;
-    (void)rdb_type;
-    return "raw";
-}
-
 static struct shown_element show(const struct element *element)
 {
     const struct suggestion suggestion = suggestion_decode(element);
@@ -80,7 +73,6 @@ static const struct value_transfer transfer = {
     .module_version = SUGGESTIONS_RDB_PAYLOADS,
     .read_module = ON_SERVER(suggestions_read_module),
     .dump = ON_SERVER(suggestions_dump),
-    .encoding = ON_SERVER(encoding),
     .forms = {{.word = "trietype0",
                .width = 3,
                .is_valid = ON_SERVER(suggestions_load_is_valid),
