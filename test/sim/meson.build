@@ -26,7 +26,7 @@ alias_target(
 # The simulator without any feature. It links only if the core needs none.
 core_features_lib = static_library(
     'core_features',
-    '../../src/features_store.c', '../../src/features_cluster.c', '../../src/features_server.c',
+    '../../src/features_store.c', '../../src/features_server.c',
     sim_table_source,
     c_args: ['-DKVAPP_CORE_ONLY', '-O2'],
     kwargs: part,
