@@ -1,6 +1,6 @@
 /*
- * What servers report to each other about themselves, beginning with their status for the cluster's
- * web page. docs/reference/peer-protocol.md has the layouts.
+ * What servers report to each other about themselves: their status for the cluster's web page,
+ * their security settings, and diverged states. docs/reference/peer-protocol.md has the layouts.
  */
 #ifndef WIRE_PEER_FRAMES_REPORT_H
 #define WIRE_PEER_FRAMES_REPORT_H
@@ -20,9 +20,7 @@ int report_response_decode(struct slice payload, struct report_response *ret_res
 
 /* ---- security settings ---- */
 
-/*
- * The security settings that servers send to each other, so that each can report differences.
- */
+/* Servers send these to each other, so that each can report differences. */
 
 enum { PEER_PROTECTIONS_MAX = 32 };
 

@@ -86,10 +86,6 @@ int shard_relay_result_decode(struct slice payload, struct shard_relay_result *r
 
 /* ---- searches ---- */
 
-/*
- * Messages for a search across shards. Both sides of a link may send each of them.
- */
-
 /* Asks for a shard's part of a search: search/state/merge/search_parts.h. */
 struct shard_query {
     uint64_t tag;

@@ -204,14 +204,12 @@ void catalog_list_commands(enum catalog_kind kind, const struct catalog_entry *e
     buf_done(&words);
 }
 
-/* ---- with shards ---- */
+/* ---- with shards: changes at shard 0 ---- */
 
 /*
  * SKIPINITIALSCAN stores a revision, which means nothing in another shard. An index that had the
  * option before its cluster became shard 0 keeps it, because a split continues the revisions.
  */
-
-/* ---- changes at shard 0 ---- */
 
 static bool check_item(size_t size, bool skips_scan, struct search_error *error)
 {
@@ -249,7 +247,7 @@ bool shards_accept_synonyms(const struct map *map, struct slice old_list, struct
            check_item(list.size, newest_revision(list) > newest_revision(old_list), error);
 }
 
-/* ---- copies at the other shards ---- */
+/* ---- with shards: copies at the other shards ---- */
 
 static bool name_is_valid(struct slice name)
 {
