@@ -32,8 +32,7 @@ struct wait_queries {
     uint64_t (*added_elements)(const struct command *command, unsigned *ret_type);
 
     /* Returns the most elements that a blocking command takes from a list or sorted set: its COUNT,
-     * or
-     * 1. Never more than UINT32_MAX, so that sums cannot overflow. */
+     * or 1. Never more than UINT32_MAX, so that sums cannot overflow. */
     uint64_t (*taken_elements)(const struct command *command);
 
     /* Re-encodes an XREAD, replacing each "$" with the stream's current last id. Does the same for
