@@ -44,7 +44,7 @@ enum feature_level {
     LEVEL_SCRIPT_READS = 12,     /* The log says which written keys were read: origin.h. */
     LEVEL_TOMBSTONES = 12,       /* A guard can detect deletes: store/values/tombstones.h. */
     LEVEL_LOGGED_REPLIES = 12,   /* A follower reads a script's large reply from the log. */
-    LEVEL_REPORTED_READS = 12,   /* A script's reply may list its reads: script_tracking.h. */
+    LEVEL_REPORTED_READS = 12,   /* A script's reply may list its reads: script_reads.h. */
     LEVEL_EXACT_JSON = 12,       /* Invalid patterns and rounded integers are errors in JSON. */
     LEVEL_EXACT_FILTERS = 12,    /* An index's FILTER does not round integers. */
     LEVEL_SYNONYM_TREES = 12,    /* Long synonym lists are trees: synonym_tree.h. */
