@@ -1,8 +1,7 @@
 /*
- * The servers of a run (server.h), each
- * with the state that the checkers saw last (struct view). A simulated supervisor restarts a server
- * that is down, with two exceptions: a removed server, and the server of a single-node cluster that
- * refuses to start because its log is damaged.
+ * The servers of a run (server.h), each with the state that the checkers saw last (struct view). A
+ * simulated supervisor restarts a server that is down, with two exceptions: a removed server, and
+ * the server of a single-node cluster that refuses to start because its log is damaged.
  *
  *     down ──cluster_start──► up ──crash, clean stop, failure─► down
  *                             up ──refuses its damaged log────► refused

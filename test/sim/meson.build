@@ -24,21 +24,12 @@ alias_target(
 )
 
 # The simulator without any feature. It links only if the core needs none.
-core_features_lib = static_library(
-    'core_features',
-    '../../src/features_store.c', '../../src/features_server.c',
-    sim_table_source,
-    c_args: ['-DKVAPP_CORE_ONLY', '-O2'],
-    kwargs: part,
-)
 core_sim = executable(
     'kvapp-core-sim',
-    'core_sim.c',
-    link_with: [
-        core_features_lib, sim_general_lib, history_lib, client_lib,
-        store_lib, wire_lib, option_table_lib, config_lib, cluster_lib, server_lib, native_lib,
-    ],
+    'core_sim.c', sim_table_source,
+    c_args: '-DKVAPP_CORE_ONLY',
+    link_with: [core_libs, core_features_lib, config_lib, client_lib, history_lib, sim_general_lib],
     link_args: '-Wl,--wrap=free', # sim/memory/heap.c
-    dependencies: [sim_world, raft, log, math],
+    dependencies: [sim_world, math],
 )
 test('sim_core', python, args: [files('test_core.py'), '--kvapp', core_sim], protocol: 'tap')

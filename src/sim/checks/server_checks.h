@@ -71,12 +71,10 @@ void server_checks_after_turn(struct simulation *simulation, struct server *serv
 
 /* ---- durability.c ---- */
 
-/* Compares the log that a server has recovered with `before`, its view before the
- * restart. */
+/* Compares the log that a server has recovered with `before`, its view before the restart. */
 void durability_after_recovery(struct simulation *simulation, struct server *server,
                                const struct view *before, uint64_t term, uint64_t voted_for);
-/* After each turn, checks that a repaired server has all committed entries that it
- * had lost. */
+/* After each turn, checks that a repaired server has all committed entries that it had lost. */
 void durability_after_turn(struct simulation *simulation, struct server *server);
 /* Checks that a quorum has a newly committed entry on disk. */
 void durability_check_commit(struct simulation *simulation, const struct record *record,

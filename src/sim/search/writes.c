@@ -1,5 +1,5 @@
-/* Random writes to the shelf.  */
-/* No expression here draws twice, because compilers evaluate arguments in different orders. */
+/* Random writes to the shelf. No expression here draws twice, because compilers evaluate arguments
+ * in different orders. */
 #include "sim/search/shelf.h"
 
 enum { TTL_MS_MAX = 4000, INVALID_PERCENT = 4 };
