@@ -63,7 +63,12 @@ uint32_t level_of_known_members(const struct kvapp_node *node)
     const struct raft_membership *membership = newest_members(node);
     uint32_t lowest = node->level.understood;
     for (size_t i = 0; i < membership->count; i++) {
-        const uint32_t known = level_of_peer(node, membership->members[i].id);
+        const uint64_t id = membership->members[i].id;
+        uint32_t known = level_of_peer(node, id);
+        struct peer_view peer;
+        if (known == 0 && shared_find_peer(&node->shared, id, &peer) && peer.is_reached) {
+            known = peer.protocol; /* It has not connected yet, but has accepted a connection. */
+        }
         lowest = known != 0 && known < lowest ? known : lowest;
     }
     return lowest;

@@ -55,6 +55,11 @@ def seeds_with_witnesses_pass(env: Environment) -> None:
 
 
 @case(timeout=150, only="portable")
+def a_new_cluster_respects_an_old_member_that_has_not_connected(env: Environment) -> None:
+    expect_work(env, {}, "--seed", "15", "--duration", "2", "--witnesses")
+
+
+@case(timeout=150, only="portable")
 def seeds_with_accidents_pass(env: Environment) -> None:
     expect_work(env, {"answered": 100, "crashes": 50}, "--seeds", "1..10", "--accidents")
 
