@@ -42,7 +42,7 @@ liburing = dependency('liburing')
 # Debian calls the static library libuv_a.a.
 libuv = is_static ? cc.find_library('uv_a') : dependency('libuv')
 openssl = dependency('openssl', version: '>=3.0')
-# Programs contain Lua: see src/scripts/state/lua_strings.c. Debian's static Lua cannot be part of a shared library.
+# Programs contain Lua: see src/scripts/state/lua/lua_strings.c. Debian's static Lua cannot be part of a shared library.
 lua = []
 lua_shared = []
 foreach name : ['lua5.1-cjson', 'lua5.1-bitop', 'lua5.1']

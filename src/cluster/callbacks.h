@@ -46,7 +46,7 @@ struct node_callbacks {
     /* The same for a small message that must not be dropped, however much is unread. */
     struct send_buffer *(*reply_buffer)(struct peers *peers, uint64_t id);
     bool (*is_receiving_snapshot)(const struct kvapp_node *node);
-    /* For writes/submit.c. cluster/peers/forward.h describes these three. */
+    /* For writes/submit.c. cluster/peers/forwarding/forward.h describes these three. */
     bool (*reaches_leader)(struct kvapp_node *node);
     bool (*forward)(const struct request *request, struct slice command, const uint64_t *users);
     bool (*forward_admin)(const struct request *request, const struct admin_request *admin);

@@ -5,8 +5,7 @@
  *
  * After +OK, the connection belongs to the HTTP port. A browser cannot send this preface, and an
  * HTTP proxy does not forward it. So the sender reaches the client port itself, and its certificate
- * or its header Authorization counts as it would there. Older servers take the preface for an
- * unknown Redis command.
+ * or its header Authorization counts as it would there.
  */
 #ifndef CONSOLE_TUNNEL_H
 #define CONSOLE_TUNNEL_H

@@ -3,7 +3,7 @@
 #define SCRIPTS_FRONT_H
 
 #include "redis/execute.h"
-#include "scripts/state/lua_interpreter.h"
+#include "scripts/state/lua/lua_interpreter.h"
 #include "scripts/state/script_cache.h"
 
 struct script_front {

@@ -6,7 +6,6 @@
  */
 #include "base/amounts.h"
 #include "cluster/admin/admin.h"
-#include "cluster/inputs/inputs.h"
 #include "cluster/log.h"
 #include "cluster/members/leadership_transfer.h"
 #include "cluster/members/membership.h"
@@ -15,6 +14,7 @@
 #include "cluster/peers/peers.h"
 #include "cluster/propose/propose.h"
 #include "cluster/quarantine/quarantine.h"
+#include "cluster/raft_inputs/inputs.h"
 #include "cluster/reads/reads.h"
 #include "cluster/snapshots/snapshots.h"
 #include "cluster/writes/write_queue.h"

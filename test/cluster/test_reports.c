@@ -1,11 +1,11 @@
 /* How a server learns the status of the other members for the web page: cluster/peers/reports.c and
  * console/dashboard/http_cluster.c. */
 #include "cluster/health/health.h"
-#include "cluster/inputs/inputs.h"
 #include "cluster/interface/submit.h"
 #include "cluster/known_members.h"
 #include "cluster/members/leadership_transfer.h"
 #include "cluster/peers/peers.h"
+#include "cluster/raft_inputs/inputs.h"
 #include "cluster/snapshots/snapshots.h"
 #include "cluster/witness/witness.h"
 #include "console/dashboard/history.h"

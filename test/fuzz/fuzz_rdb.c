@@ -7,7 +7,7 @@
 #include "store/commands/call.h"
 #include "store/commands/check.h"
 #include "store/kv/kv.h"
-#include "tools/transfer/import_lz4.h"
+#include "tools/import_export/import_lz4.h"
 #include "types/dump/load.h"
 #include "types/rdb/crc64.h"
 #include "types/rdb/file.h"

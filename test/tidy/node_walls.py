@@ -21,7 +21,7 @@ LAYERS = [
     ["staging"],
     ["propose"],
     ["apply"],
-    ["inputs"],
+    ["raft_inputs"],
     ["interface"],
     ["health"],
     ["admin"],
@@ -34,7 +34,7 @@ Tree = dict[str, str]
 
 
 def directory_of(path: str) -> str:
-    return os.path.dirname(path.removeprefix("src/cluster/"))
+    return os.path.dirname(path.removeprefix("src/cluster/")).partition("/")[0]
 
 
 def node_files(tree: Tree) -> dict[str, str]:

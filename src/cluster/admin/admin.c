@@ -15,7 +15,6 @@
 
 #include "cluster/founding.h"
 #include "cluster/health/health.h"
-#include "cluster/inputs/inputs.h"
 #include "cluster/interface/submit.h"
 #include "cluster/known_members.h"
 #include "cluster/members/leadership_transfer.h"
@@ -23,6 +22,7 @@
 #include "cluster/members/other_cluster.h"
 #include "cluster/node.h"
 #include "cluster/quarantine/quarantine.h"
+#include "cluster/raft_inputs/inputs.h"
 #include "cluster/snapshots/snapshots.h"
 #include "cluster/snapshots/undo_log.h"
 

@@ -131,7 +131,7 @@ void key_uses_note_command(struct caller *caller, struct slice bytes);
 /* ---- operators ---- */
 
 /* Submits an admin request. Its result is in result->admin. With `at_leader`, a follower forwards
- * it: see forward_admin in cluster/peers/forward.h. */
+ * it: see forward_admin in cluster/peers/forwarding/forward.h. */
 void submit_admin(const struct request *request, const struct admin_request *admin, bool at_leader);
 
 /* Replies to a request to found a cluster (cluster/founding.h), which is also possible while the

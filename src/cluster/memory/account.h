@@ -360,8 +360,8 @@ void memory_release_reply(struct kvapp_node *node);
 /* Computes the allowances in the struct. Call it after a reading or a report. */
 void memory_set_allowances(struct memory_account *memory);
 
-/* The limit of Lua (scripts/state/lua_interpreter.h): returns how much a script that holds `held`
- * bytes may hold now. Takes a reading before it returns less than `wanted`. */
+/* The limit of Lua (scripts/state/lua/lua_interpreter.h): returns how much a script that holds
+ * `held` bytes may hold now. Takes a reading before it returns less than `wanted`. */
 size_t memory_script_limit(struct memory_account *memory, size_t held, size_t wanted);
 
 /* Whether a new connection of this fixed cost fits. If so, it is counted. */

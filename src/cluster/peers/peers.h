@@ -9,7 +9,7 @@
 #include "base/limits.h"
 #include "base/list.h"
 #include "cluster/callbacks.h"
-#include "cluster/peers/forward.h"
+#include "cluster/peers/forwarding/forward.h"
 #include "cluster/peers/messages.h"
 #include "cluster/peers/reports.h"
 #include "cluster/peers/snapshot_pace.h"

@@ -308,7 +308,7 @@ static bool take_command(struct wait_queue *queue, struct queued_wait *wait,
 }
 
 /* The server lets a marker follow the commands that it has sent, and will send those again that are
- * not in the log before it (cluster/peers/forward.h). */
+ * not in the log before it (cluster/peers/forwarding/forward.h). */
 static void refuse_parked(struct kvapp_node *node, uint64_t from)
 {
     struct list *next;

@@ -13,9 +13,9 @@
  * was taken for a disconnected client is lost.
  *
  * The command is a write like LPOP, with the same errors and the same failover handling
- * (pending_writes.h, cluster/peers/forward.c). An idle wait costs no log entry: if a command would
- * find nothing, the leader replies without logging it. At the client's timeout, a linearizable read
- * confirms that there is no element.
+ * (pending_writes.h, cluster/peers/forwarding/forward.c). An idle wait costs no log entry: if a
+ * command would find nothing, the leader replies without logging it. At the client's timeout, a
+ * linearizable read confirms that there is no element.
  */
 #ifndef CLUSTER_WAITS_WAITS_H
 #define CLUSTER_WAITS_WAITS_H

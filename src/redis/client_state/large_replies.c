@@ -8,8 +8,8 @@
  *
  * So a client needs memory for at most three chunks, however slowly it reads. If the server that
  * has the loan dies, the reply cannot be completed, and the connection is closed. A follower
- * therefore has its own loans for every write: see cluster/peers/forward_loans.c and
- * cluster/peers/replies_ahead.h.
+ * therefore has its own loans for every write: see cluster/peers/forwarding/forward_loans.c and
+ * cluster/peers/forwarding/replies_ahead.h.
  */
 #include "base/memory.h"
 #include "cluster/peers/messages.h"

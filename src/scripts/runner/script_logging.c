@@ -7,8 +7,9 @@
  *     chunk │ chunk │ ... │ PART │ PART │ ... │ effects
  *
  * So a majority has the reply before the script takes effect, and the client's server collects it
- * at its own pace (cluster/peers/replies_ahead.h). A chunk is the answer of an ENTRY_FORWARDED with
- * the tag 0 and a PURGE. All other readers of the log ignore it, including servers of version 0.8.
+ * at its own pace (cluster/peers/forwarding/replies_ahead.h). A chunk is the answer of an
+ * ENTRY_FORWARDED with the tag 0 and a PURGE. All other readers of the log ignore it, including
+ * servers of version 0.8.
  */
 #include "scripts/runner/runner.h"
 

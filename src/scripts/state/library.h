@@ -5,7 +5,7 @@
 #ifndef SCRIPTS_STATE_LIBRARY_H
 #define SCRIPTS_STATE_LIBRARY_H
 
-#include "scripts/state/lua_interpreter.h"
+#include "scripts/state/lua/lua_interpreter.h"
 
 /*
  * Runs the text of a library to learn its functions. Appends its name, sized, and its record.

@@ -8,7 +8,7 @@
 #define SCRIPTS_STATE_SCRIPT_H
 
 #include "redis/state/resp/resp_write.h"
-#include "scripts/state/lua_interpreter.h"
+#include "scripts/state/lua/lua_interpreter.h"
 #include "wire/peer_frames/script_request.h"
 
 /*

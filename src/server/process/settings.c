@@ -206,7 +206,7 @@ static const struct option *find_changeable(const struct settings *settings,
         (void)snprintf(
             error, error_size,
             "%s is not an option of one server: set %s for the whole cluster with CONFIG "
-            "SET, or with `kvapp client config set` of version 0.5 or later",
+            "SET, or with `kvapp client config set`",
             option->name, option->is_cluster_wide ? "it" : setting_password_name);
         return NULL;
     }

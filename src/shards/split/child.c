@@ -4,9 +4,9 @@
 #include "base/amounts.h"
 #include "cluster/disk/small_disk.h"
 #include "cluster/feature.h"
-#include "cluster/inputs/inputs.h"
 #include "cluster/members/membership.h"
 #include "cluster/node.h"
+#include "cluster/raft_inputs/inputs.h"
 #include "cluster/snapshots/catch_up.h"
 #include "cluster/snapshots/snapshots.h"
 

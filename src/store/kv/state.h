@@ -5,8 +5,8 @@
 #include "base/limits.h"
 #include "store/commands/store.h"
 #include "store/kv/kv.h"
-#include "store/kv/session.h"
 #include "store/records/backups.h"
+#include "store/sessions/session.h"
 
 /* Expired keys that one entry removes, which takes about 30 µs. An entry other than a batch creates
  * fewer keys than that. PURGE removes expired keys that accumulate. */

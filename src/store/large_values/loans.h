@@ -10,8 +10,8 @@
  * last byte is read, or when nobody has read or renewed it for LOAN_SECONDS.
  *
  * The loans of a script's transaction are collected separately, and then handed over to the loans
- * of the leader. The client's server gets copies (cluster/peers/replies_ahead.h). Their numbers
- * have LOAN_OF_SCRIPT and are random, so they remain valid on another server.
+ * of the leader. The client's server gets copies (cluster/peers/forwarding/replies_ahead.h). Their
+ * numbers have LOAN_OF_SCRIPT and are random, so they remain valid on another server.
  */
 #ifndef STORE_LARGE_VALUES_LOANS_H
 #define STORE_LARGE_VALUES_LOANS_H

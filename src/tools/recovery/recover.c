@@ -21,9 +21,9 @@
 #include "tools/history/directory_history.h"
 #include "tools/history/log_replay.h"
 #include "tools/recovery/data_dir_replace.h"
-#include "tools/recovery/new_revisions.h"
 #include "tools/recovery/recover_candidates.h"
-#include "tools/recovery/restore_access.h"
+#include "tools/restore/new_revisions.h"
+#include "tools/restore/restore_access.h"
 #include "wire/peer_frames/membership.h"
 
 #include <inttypes.h>

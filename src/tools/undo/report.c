@@ -8,7 +8,7 @@
 #include "store/values/string_value.h"
 #include "tools/common/terminal.h"
 #include "tools/common/time_text.h"
-#include "tools/transfer/export_file.h"
+#include "tools/import_export/export_file.h"
 #include "types/dump/dump.h"
 #include "types/rdb/value.h"
 #include "types/transfer.h"

@@ -23,8 +23,9 @@
  *
  *     FORWARD_LOAN u8 │ number u64 │ last u64 │ offset u32 │ size u32
  *
- * FORWARD_AHEAD begins a chunk of a script's reply (cluster/peers/replies_ahead.h), which is part
- * of a log entry. A leader of version 0.8 sends it as a request, whose response has the status 0.
+ * FORWARD_AHEAD begins a chunk of a script's reply (cluster/peers/forwarding/replies_ahead.h),
+ * which is part of a log entry. A leader of version 0.8 sends it as a request, whose response has
+ * the status 0.
  *
  *     FORWARD_AHEAD u8 │ tag u64 │ size u64 │ offset u64 │ loan u64 │ bytes
  *

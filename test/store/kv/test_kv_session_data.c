@@ -1,8 +1,8 @@
 /* What a session keeps of the result of a call, so that a retry can return it. */
 #include "../kv_driver.h"
 #include "store/encoding/reply_value.h"
-#include "store/kv/session.h"
 #include "store/kv/state.h"
+#include "store/sessions/session.h"
 
 enum { KV_SWAP = 101, ENCODED_SIZE = 5 /* of a value's kind and size */ };
 

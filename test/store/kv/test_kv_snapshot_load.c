@@ -2,7 +2,7 @@
 #include "../kv_snapshots.h"
 #include "base/limits.h"
 #include "base/memory.h"
-#include "store/kv/session.h"
+#include "store/sessions/session.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

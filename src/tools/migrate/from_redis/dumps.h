@@ -5,7 +5,7 @@
 
 #include "store/encoding/losses.h"
 #include "tools/connection/resp_channel.h"
-#include "tools/transfer/fingerprint.h"
+#include "tools/import_export/fingerprint.h"
 
 struct key_state {
     enum { KEY_ABSENT, KEY_PRESENT, KEY_UNREADABLE, KEY_OF_OTHER_SHARD } kind;
