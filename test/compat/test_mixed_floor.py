@@ -9,6 +9,7 @@ import samples
 
 import resp
 from cluster import Cluster, Environment, Server, membership_of
+from migrating import Migrate, Redis
 from tap import case, expect, expect_equal, run, wait_until
 
 REMEDY = "kvapp client upgrade finish"
@@ -98,6 +99,18 @@ def a_new_leader_raises_the_level_of_its_old_followers(env: Environment) -> None
         expect_equal(resp.ask(server.client_address, "SET", "k", 1), b"OK", "a write")
     restart(new, released.binary_of(released.LAST))
     cluster.wait_settled()
+
+
+@case(timeout=120)
+def a_migration_starts_only_after_the_upgrade_is_finished(env: Environment) -> None:
+    cluster, source = start_unfinished(env, "e2670409"), Redis(env)
+    source.send(("SET", "migrated", "1"))
+    address = cluster.wait_leader().client_address
+    Migrate(env, cluster, source.url, "--replace").expect_exit(1, "needs feature level 11", REMEDY)
+    expect_equal(resp.ask(address, "EXISTS", "migrated", "counter"), 1, "keys after the refusal")
+    wait_until(lambda: env.client(cluster, "upgrade", "finish").returncode == 0, 20, "finish")
+    Migrate(env, cluster, source.url, "--replace").wait_for("caught up")
+    expect_equal(resp.ask(address, "GET", "migrated"), b"1", "the key")
 
 
 @released.case_with_last(timeout=120)
