@@ -53,8 +53,9 @@ struct redis_pipeline {
     struct redis_scripts *scripts; /* of all pipelines */
     uint8_t database;              /* the database of all requests */
     bool calls_function;
-    struct buf request; /* the bytes to send */
-    size_t first_size;  /* bytes to send before the pause after WATCH; all if there is no pause */
+    bool may_lack_function; /* No FUNCTION LOAD was acknowledged before its FCALL. */
+    struct buf request;     /* the bytes to send */
+    size_t first_size; /* bytes to send before the pause after WATCH; all if there is no pause */
     struct operation_note *notes[PIPELINE_NOTES_MAX];
     size_t count;
     size_t within; /* requests in the transaction */

@@ -261,6 +261,11 @@ static int check_script(struct redis_pipeline *pipeline, struct slice bytes,
                         struct redis_reply value, size_t *ret_used)
 {
     int err = value.kind == '*' ? check_both(bytes, &value, ret_used) : 0;
+    if (err == 0 && value.kind == '-' && pipeline->may_lack_function &&
+        slice_equal(value.text, slice_of_string("ERR Function not found"))) {
+        pipeline->scripts->refused++;
+        return 0;
+    }
     if (err == 0 && value.kind == '-') {
         const int status = status_of(pipeline, &value);
         pipeline->scripts->refused += status != KV_ERR_OUTCOME_UNKNOWN;
@@ -303,6 +308,10 @@ static int check_next(struct redis_pipeline *pipeline, struct slice bytes, size_
         break;
     case ANSWER_LIBRARY:
         fits = value.kind == '$' || (value.kind == '-' && status_of(pipeline, &value) != 0);
+        if (value.kind == '$') {
+            pipeline->scripts->has_library = true;
+            pipeline->may_lack_function = false;
+        }
         break;
     case ANSWER_SCRIPT:
         err = check_script(pipeline, bytes, value, ret_used);

@@ -84,6 +84,7 @@ static void add_function(struct redis_pipeline *pipeline)
     want_library(pipeline, load);
     redis_pipeline_add(pipeline, call, 4, ANSWER_SCRIPT);
     pipeline->calls_function = true;
+    pipeline->may_lack_function = !pipeline->scripts->has_library;
     buf_done(&text);
 }
 

@@ -16,6 +16,7 @@ struct redis_scripts {
     uint64_t asked;
     uint64_t refused; /* scripts that were not run, according to their reply */
     uint64_t logged;
+    bool has_library;      /* A FUNCTION LOAD was acknowledged. */
     uint64_t series_index; /* the first entry of a script with two entries */
     int64_t series_number; /* the number that this script writes */
     struct buf answered;   /* u64 log indexes of the scripts whose reply has arrived */
