@@ -117,6 +117,9 @@ static bool take_keyspace(const struct http_request *request, struct viewer *vie
                            ret_refusal);
     }
     viewer->is_etcd = method[0] != '\0';
+    if (viewer->is_etcd && viewer->connection->front->clients->gateway == NULL) {
+        return http_refuse(400, "this server was built without etcd's API", ret_refusal);
+    }
     viewer->database = (unsigned)database;
     return is_valid || http_refuse(400, "db must be a number from 0 to 15", ret_refusal);
 }
