@@ -46,7 +46,7 @@ def requests_of(name):
 def resp():
     """The recorded requests, and one for each command without a call number."""
     yield from requests_of("redis/state/resp.txt")
-    row = r'\.name = (?:WITH_DEFAULTS\()?"([a-z._|-]+)"\)?,\s+\.arity'
+    row = r'\.name = (?:WITH_DEFAULTS\()?"([a-z._|-]+)"\)?,\s+\.(?:arity|since)'
     for name in find_all(row, "../src/**/*.c"):
         yield name.replace("|", " ").encode() + b" 1 a\r\n"
 
