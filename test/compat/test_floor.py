@@ -67,6 +67,25 @@ def a_peer_must_speak_the_protocol_of_the_last_release(env: Environment) -> None
 
 
 @case(timeout=60)
+def a_script_that_needs_a_higher_level_logs_none_of_its_changes(env: Environment) -> None:
+    cluster = samples.start_empty(env, released.LAST, FLOOR)
+    script = ("for i = 1, 24 do redis.call('SET', 'large' .. i, string.rep('x', 900000)) end "
+              "redis.call('XADD', 's', '1-1', 'f', 'v') "
+              "return redis.call('XIDMPRECORD', 's', ARGV[1], 'message', '1-1')")
+    request = ("EVAL", script, 0, b"\xffkvapp-digest:" + bytes(16))
+    with resp.Connection(cluster.servers[0].client_address, timeout=30) as connection:
+        def logged_bytes() -> int:
+            return int(connection.ask("INFO", "persistence").split(b"log_bytes:")[1].split()[0])
+
+        before = logged_bytes()
+        expect("upgrade finish" in str(reply := connection.ask(*request)), "the refusal", reply)
+        expect(logged_bytes() - before < 900000, "bytes in the log", logged_bytes() - before)
+        env.client(cluster, "upgrade", "finish").check_returncode()
+        expect_equal(connection.ask(*request), b"OK", "the script after the upgrade")
+        expect_equal(connection.ask("STRLEN", "large24"), 900000, "its last string")
+
+
+@case(timeout=60)
 def no_request_raises_the_level_above_the_floor(env: Environment) -> None:
     cluster = samples.start_empty(env, released.LAST, FLOOR)
     choose = "CONFIG", "SET", "notify-keyspace-events", "Eoc"

@@ -123,15 +123,16 @@ void staging_done(struct staging *staging)
     buf_done(&staging->scratch);
 }
 
+bool stage_lacks_level(const struct kvapp_node *node, struct slice command)
+{
+    return node->level.used != LEVEL_NEWEST &&
+           encoded_command_level(command) > level_of(newest_members(node));
+}
+
 bool stage_rejects_level(const struct kvapp_node *node, const struct request *request,
                          struct slice command)
 {
-    if (node->level.used == LEVEL_NEWEST) {
-        return false;
-    }
-    const uint32_t logged = level_of(newest_members(node));
-    const uint32_t needed = encoded_command_level(command);
-    if (needed <= logged) {
+    if (!stage_lacks_level(node, command)) {
         return false;
     }
     char sentence[LEVEL_SENTENCE_SIZE];
@@ -139,7 +140,7 @@ bool stage_rejects_level(const struct kvapp_node *node, const struct request *re
                    "the cluster stays at feature level %" PRIu32 ", below %" PRIu32
                    ", so that the upgrade can be rolled back: run `kvapp client upgrade finish` "
                    "first",
-                   logged, needed);
+                   level_of(newest_members(node)), encoded_command_level(command));
     request_fail(request, KV_ERR_REFUSED, sentence);
     return true;
 }

@@ -41,8 +41,10 @@ void stage_effects(struct kvapp_node *node, struct entry entry, struct slice mes
 /* Stages an entry that only advances the time, and removes expired keys. */
 void stage_purge(struct kvapp_node *node, uint64_t index, uint64_t time_ms);
 
-/* Fails a write that needs a higher feature level than the log has, and returns true. An older
- * server would stop at such a command. */
+/* Whether a write needs a higher feature level than the log has. An older server would stop at it.
+ */
+bool stage_lacks_level(const struct kvapp_node *node, struct slice command);
+/* Fails such a write, and returns true. */
 bool stage_rejects_level(const struct kvapp_node *node, const struct request *request,
                          struct slice command);
 

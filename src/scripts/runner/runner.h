@@ -60,6 +60,9 @@ bool script_expiries_rejected(struct kvapp_node *node, const struct request *req
 bool script_slots_rejected(struct kvapp_node *node, const struct request *request,
                            struct slice bytes);
 
+/* Whether script_effects_rejected will refuse these entries for their feature level. */
+bool script_effects_lack_level(const struct kvapp_node *node, struct slice entries);
+
 /* Rejects the request if the disk is full, or if its effects need a higher feature level or have
  * crashed a server. */
 bool script_effects_rejected(struct kvapp_node *node, const struct request *request,

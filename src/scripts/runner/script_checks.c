@@ -12,6 +12,16 @@
 #include "store/commands/check.h"
 #include "store/executor/executor.h"
 
+bool script_effects_lack_level(const struct kvapp_node *node, struct slice entries)
+{
+    for (struct reader reader = reader_of(entries); reader.left > 0;) {
+        if (stage_lacks_level(node, reader_sized(&reader))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool script_effects_rejected(struct kvapp_node *node, const struct request *request,
                              struct slice entries, size_t messages_size)
 {

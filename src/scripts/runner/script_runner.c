@@ -188,9 +188,12 @@ static bool run(struct script_runner *runner, struct request request)
     const bool must_wait = task_is_cancelled(&runner->task) ||
                            kv_fork_lacks_changes(runner->state.kv) ||
                            (refusal != NULL && !is_first);
-    const int delivery =
-        must_wait || refusal != NULL ? REPLY_NOT_LOGGED : script_log_reply(runner, &request);
-    const bool has_parts = !must_wait && delivery >= 0 && script_log_upload(runner);
+    const bool lacks_level = !must_wait && script_effects_lack_level(node, buf_slice(entries));
+    const int delivery = must_wait || lacks_level || refusal != NULL
+                             ? REPLY_NOT_LOGGED
+                             : script_log_reply(runner, &request);
+    const bool has_parts =
+        !must_wait && delivery >= 0 && (lacks_level || script_log_upload(runner));
     cursors_end_script(node_search(node)->cursors, must_wait || task_is_cancelled(&runner->task));
     if (delivery < 0 || (delivery == 0 && task_is_cancelled(&runner->task))) {
         request_queue_take(write_queue_scripts(node->queue));
