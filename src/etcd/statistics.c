@@ -108,7 +108,7 @@ static void etcd_state_rows(struct front *front, struct renderer *renderer)
          .value = etcd_sizes(map).keys},
         {"etcd_revision", "etcd_debugging_mvcc_current_revision", GAUGE,
          "The current revision of the etcd keyspace.", .value = (uint64_t)etcd_revision(map)},
-        {"compacted_revision", "etcd_debugging_mvcc_compact_revision", GAUGE,
+        {"etcd_compacted_revision", "etcd_debugging_mvcc_compact_revision", GAUGE,
          "The revision of the last compaction.", .value = compacted_revision(map)},
         {"etcd_leases", "kvapp_etcd_leases", GAUGE, "Leases in the etcd keyspace.",
          .value = etcd_leases_count(map)},
