@@ -35,8 +35,7 @@ static const struct store_feature *const features[] = {FEATURES(ADDRESS)};
 #define HOOK(member)                                                                               \
     ({                                                                                             \
         typeof_unqual(features[0]->member) hook = NULL;                                            \
-        FOR_EACH_FEATURE(i)                                                                        \
-        {                                                                                          \
+        FOR_EACH_FEATURE (i) {                                                                     \
             hook = features[i]->member != NULL ? features[i]->member : hook;                       \
         }                                                                                          \
         hook;                                                                                      \

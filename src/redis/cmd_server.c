@@ -97,7 +97,8 @@ static void cmd_module_list(const struct handler_call *call)
 static void cmd_kv_ticket(const struct handler_call *call)
 {
     if (call->front->browse_ticket[0] == '\0') {
-        resp_error(call->writer, "ERR this server has no console%s", call->front->site != NULL ? "; set --http-port" : "");
+        resp_error(call->writer, "ERR this server has no console%s",
+                   call->front->site != NULL ? "; set --http-port" : "");
     } else {
         resp_bulk_string(call->writer, call->front->browse_ticket);
     }

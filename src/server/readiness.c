@@ -172,10 +172,11 @@ static void log_ready(struct kvapp_node *node)
               "ready as a witness: clients and the web console use the data members");
         return;
     }
-    TRACE(&node->trace, TRACE_INFO, "ready to accept Redis%s and native clients at %s", node->front->etcd != NULL ? ", etcd" : "",
-          node->config.client_address);
+    TRACE(&node->trace, TRACE_INFO, "ready to accept Redis%s and native clients at %s",
+          node->front->etcd != NULL ? ", etcd" : "", node->config.client_address);
     log_commands(node);
-    if (node->front->site != NULL && node->front->http_address[0] != '\0' && !node->server->lacks_browser_port) {
+    if (node->front->site != NULL && node->front->http_address[0] != '\0' &&
+        !node->server->lacks_browser_port) {
         TRACE(&node->trace, TRACE_INFO, "web console: http%s://%s/",
               node->tls->mode == KVAPP_TLS_REQUIRE ? "s" : "",
               connectable(node->front->http_address).text);

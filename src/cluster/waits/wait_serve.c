@@ -171,7 +171,7 @@ static void serve_stream(struct kvapp_node *node, struct waited_key *key)
         [GROUP_LOST] = OFFER_LOST_GROUP,
     };
     const struct queued_wait *first = CONTAINER_OF(key->waits.next, struct key_link, link)->wait;
-    uint64_t pause_ms;
+    uint64_t pause_ms = 0;
     enum group_state state = features_waits()->group_state(kv_store(node_kv(node)), &first->reader,
                                                            slice_of(key->bytes, key->size),
                                                            cluster_clock_now_ms(node), &pause_ms);
