@@ -14,6 +14,7 @@ import re
 import subprocess
 import sys
 
+import budgets
 from c_text import code_of, functions, line_of, sources
 from manual_examples import every_example_is_run, excused_examples_exist
 from node_walls import node_calls_go_down, node_parts_keep_their_fields
@@ -642,6 +643,10 @@ RULES = [
     (there_are_no_mutable_globals, {"src/io/a.c": "static int count;\n"}),
     (there_are_no_mutable_globals, {"src/io/a.c": "static const char *names[] = {0};\n"}),
     (there_are_no_mutable_globals, {"src/io/a.c": "int f(void)\n{\n    static int n;\n}\n"}),
+    (budgets.directories_keep_their_budgets,
+     {"src/io/a.c": "int a;\nint b;\n", budgets.BUDGETS: "src/io 1"}),
+    (budgets.directories_keep_their_budgets,
+     {"src/io/a.c": "int a;\n", budgets.BUDGETS: "src/io 5000"}),
     (files_are_short, {"src/io/a.c": "int a;\n" * (FILE_LINES_MAX + 1)}),
     (functions_fit_a_screen, {"src/io/a.c": "int f(void)\n{\n" + "    g();\n" * 90 + "}\n"}),
     (nothing_is_left_to_do, {"src/io/a.c": "/* TO" "DO: all of it */\n"}),
@@ -723,6 +728,12 @@ def main():
                   ["arrows_allow_no_cycle does not find exactly %r in %r" % (cycles, planted)
                    for planted, cycles in PLANTED_ARROWS
                    if [line.split(": ")[1] for line in arrows_allow_no_cycle(planted)] != cycles]))
+    judge = budgets.budgets_rise_in_commits_of_their_own
+    cases.append((judge.__name__, judge(budgets.commits_of_budgets(ROOT))))
+    cases.append(("only_planted_raises_of_budgets_are_found",
+                  ["%s misjudges %r" % (judge.__name__, commit)
+                   for commit, is_wrong in budgets.PLANTED_COMMITS
+                   if bool(judge([commit])) != is_wrong]))
     cases.append(("every_rule_finds_a_planted_break",
                   ["%s finds nothing in %r" % (rule.__name__, planted)
                    for rule, planted in RULES if not rule(planted)]))
