@@ -51,7 +51,10 @@ ARROWS = {
     "search": CORE + ["types", "redis", "shards"],
     "scripts": CORE + ["types", "redis", "shards", "search"],
     "console": CORE + FEATURES[:-1] + ["client"],
-    **{state: ["store", "wire"] + STATES[:at] for at, state in enumerate(STATES) if at > 0},
+    "redis/state": ["store", "wire", "types"],
+    "etcd/state": ["store", "wire"],
+    "search/state": ["store", "wire", "types", "redis/state"],
+    "scripts/state": ["store", "wire", "types", "redis/state", "search/state"],
 
     "client": ["io", "store", "wire"],
     "tools": CORE + FEATURES[:-1] + ["client"],
@@ -222,6 +225,13 @@ def fronts_do_not_see_the_node(tree):
                   if name in ("cluster/node.h", "cluster/peers/peers.h")
                   or name.startswith("raft/")]
     return wrong
+
+
+def undo_reaches_a_type_only_through_its_row(tree: dict[str, str]) -> list[str]:
+    types = {os.path.dirname(path)[len("src/"):] for path in sources(tree, "src/types/*_kind.c")}
+    return ["%s: includes %s" % (path, name) for path in sources(tree, "src/tools/undo/*.[ch]")
+            for name in re.findall(r'#\s*include\s+"([^"]+)"', tree[path])
+            if is_inside(name, list(types))]
 
 
 def includes_follow_the_arrows(tree):
@@ -628,6 +638,8 @@ RULES = [
     (includes_follow_the_arrows, {"src/raft/a.c": '#include "io/io.h"\n'}),
     (fronts_do_not_see_the_node, {"src/redis/a.c": '#include "cluster/tls.h"\n',
                                   "src/cluster/tls.h": '#include "cluster/node.h"\n'}),
+    (undo_reaches_a_type_only_through_its_row,
+     {"src/types/set/set_kind.c": "", "src/tools/undo/a.c": '#include "types/set/set.h"\n'}),
     (node_calls_go_down, {"src/cluster/reads/a.c": "int f(void)\n{\n    return g();\n}\n",
                           "src/cluster/apply/a.c": "int g(void)\n{\n}\n"}),
     (node_calls_go_down, {"src/cluster/unknown/a.c": ""}),
