@@ -134,6 +134,7 @@ def a_read_replica_is_added_and_a_member_removed(env: Environment) -> None:
         site.paste(COPY_CA)
         wait_until(lambda: site.attempt(read + "get planet")[1].endswith("earth\n"), WAIT_S,
                    "the replica serves reads")
+        wait_until(lambda: "ready to accept" in site.servers["db5"].log(), WAIT_S, "db5 has joined")
         paste_section(site, "MEMBERSHIP.md", "Removing a server")
         site.servers["db5"].wait(WAIT_S)
         paste_section(site, "MEMBERSHIP.md", "Changing the leader")
