@@ -21,7 +21,8 @@ def simulator(cases: str = "") -> str:
 class Repository(MockRepository):
     def __init__(self, env: Environment) -> None:
         super().__init__(env, {
-            "meson.build": PROJECT, "simulator": simulator(), "test/lib/tap.py": "case = None",
+            "meson.build": PROJECT, "simulator": simulator(),
+            "test/lib/tap.py": "Skip = case = None",
             "test/compat/released.py": (ROOT / "test/compat/released.py").read_text("utf-8")})
 
     def same(self, arguments: str, status: int = 0) -> str:
