@@ -109,6 +109,8 @@ def an_administrator_is_restored(env: Environment) -> None:
     with site_of(env) as site:
         site.paste("kvapp client put planet earth")
         expect("no administrator" in site.paste("kvapp client acl deluser admin"), "a warning")
+        withdrawn = site.paste("grep -v '^#' ~/.config/kvapp/withdrawn.txt")
+        expect("admin" in withdrawn and "app" not in withdrawn, "what a restore omits", withdrawn)
         expect_equal(site.attempt("kvapp client get planet")[0], 3, "the exit status")
         reset, users = commands_of("RECOVERY.md", "No administrator can log in")
         password = site.paste(reset + " 2> /dev/null", site.root / "db2").strip()

@@ -110,6 +110,27 @@ static enum exit_status save_changes(struct cli *cli, const struct buf *before,
     return exit_status;
 }
 
+/* Derives the users after an ACL DELUSER from those before it. Returns false for other commands. */
+static bool infer_deletion(const struct cli_call *call, const struct buf *before, struct buf *out)
+{
+    if (strcmp(call->command->name, "acl") != 0 || !slice_is_word(call->arguments[0], "deluser")) {
+        return false;
+    }
+    for (struct reader reader = reader_of(buf_slice(before)); reader.left > 0;) {
+        const struct slice name = reader_sized(&reader);
+        const struct slice rules = reader_sized(&reader);
+        bool is_deleted = false;
+        for (size_t i = 1; i < call->count; i++) {
+            is_deleted |= slice_equal(call->arguments[i], name);
+        }
+        if (!is_deleted) {
+            buf_put_sized(out, name);
+            buf_put_sized(out, rules);
+        }
+    }
+    return true;
+}
+
 enum exit_status withdrawals_record(struct cli *cli, const struct cli_call *call,
                                     enum exit_status (*run)(struct cli *cli,
                                                             const struct cli_call *call))
@@ -121,7 +142,13 @@ enum exit_status withdrawals_record(struct cli *cli, const struct cli_call *call
     struct buf after = {0};
     int status = read_users(cli, &before);
     const enum exit_status exit_status = run(cli, call);
-    status = status != 0 ? status : read_users(cli, &after);
+    if (status == 0) {
+        status = read_users(cli, &after);
+        /* A client that has deleted its own user cannot read the others any longer. */
+        if (status != 0 && exit_status == EXIT_DONE && infer_deletion(call, &before, &after)) {
+            status = 0;
+        }
+    }
     enum exit_status recorded = EXIT_DONE;
     if (status == 0) {
         recorded = save_changes(cli, &before, &after);
