@@ -187,6 +187,14 @@ size_t pubsub_memory(const struct front *front)
            pubsub_peers_memory(front) + pubsub_shards_memory(front);
 }
 
+/* The next frame arrives before this is asked again. Without room for it, memory would become
+ * critical, and unrelated clients would be disconnected. */
+bool pubsub_has_room_for_part(const struct front *front, const struct publication *part)
+{
+    return memory_request_room(front->memory) >=
+           part->channel.size + part->message.size + FRAME_SIZE_MAX;
+}
+
 /* ---- the turn ---- */
 
 void pubsub_step(struct front *front)

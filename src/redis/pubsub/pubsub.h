@@ -102,6 +102,9 @@ void pubsub_queue_message(struct front *front, const struct pubsub_message *mess
 /* Returns the bytes of the messages that are not yet in the buffers of subscribers. */
 size_t pubsub_memory(const struct front *front);
 
+/* Whether memory allows one more part of a large message from another server. */
+bool pubsub_has_room_for_part(const struct front *front, const struct publication *part);
+
 /* Whether every publisher should wait, because earlier messages do, or because pub/sub has used up
  * this turn's work budget. */
 bool pubsub_is_busy(struct front *front);

@@ -353,8 +353,7 @@ static bool add_part(struct front *front, struct pubsub_remote *remote,
                remote->part_position + cost_of(part) != part->position) {
         return false;
     }
-    if (remote->parts.bytes.size > PUBLICATION_SIZE_MAX &&
-        memory_request_room(front->memory) < cost_of(part)) {
+    if (remote->parts.bytes.size > PUBLICATION_SIZE_MAX && !pubsub_has_room_for_part(front, part)) {
         TRACE(front->trace, TRACE_WARN,
               "dropped a large pub/sub message from node %" PRIu64
               ": not enough memory; publish smaller messages, or add memory",

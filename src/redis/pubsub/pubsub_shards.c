@@ -159,8 +159,8 @@ static bool add_part(struct front *front, uint64_t link, const struct publicatio
     if (arriving == NULL) {
         return false; /* The message was dropped. */
     }
-    const bool has_room = arriving->parts.bytes.size <= PUBLICATION_SIZE_MAX ||
-                          memory_request_room(front->memory) >= part->message.size;
+    const bool has_room =
+        arriving->parts.bytes.size <= PUBLICATION_SIZE_MAX || pubsub_has_room_for_part(front, part);
     if (!has_room) {
         TRACE(front->trace, TRACE_WARN,
               "dropped a large pub/sub message from another shard: not enough memory; publish "
