@@ -129,6 +129,7 @@ endforeach
 kvapp_library = library(
     'kvapp',
     objects: library_objects,
+    link_with: etcd_state_lib, # The console reads etcd's databases, even if a server has none.
     dependencies: [xxhash, zstd, liburing, libuv, openssl, lua_shared, md, nghttp2, zlib, stemmer, utf8proc, math, threads],
     # A thread of the resolver may outlive dlclose.
     link_args: cc.get_supported_link_arguments('-Wl,-z,nodelete'),

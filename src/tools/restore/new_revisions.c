@@ -10,6 +10,7 @@
 #include "config/program/clock.h"
 #include "etcd/state/calls.h"
 #include "etcd/state/keyspace.h"
+#include "store/feature.h"
 #include "store/kv/kv.h"
 #include "store/records/archives.h"
 #include "store/records/follow.h"
@@ -55,7 +56,7 @@ void new_revisions_apply(struct kv *kv, uint64_t revision, uint32_t level)
         link_record(map, "", slice_of_string(RECORD_HISTORY_ID), slice_of(NULL, 0));
     }
     /* Also if the keyspace is unused: clients may have begun to use it after the backup. */
-    if (level >= LEVEL_ETCD || etcd_is_used(map)) {
+    if (features_databases() != NULL && (level >= LEVEL_ETCD || etcd_is_used(map))) {
         etcd_continue_restored(map, (int64_t)revision);
     }
     if (links_are_partial(map)) {
