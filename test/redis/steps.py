@@ -18,6 +18,16 @@ CONNECTIONS = 3
 STEP_REQUESTS_MAX = 40
 # After these a request is in no transaction.
 ENDS = (b"exec", b"discard", b"reset")
+# Far bit offsets make long strings, and the two servers have different limits for LCS. kvapp takes
+# strings of 4 MiB. Both refuse two long ones, but only kvapp then discards the transaction.
+WITHIN_LCS_LIMITS = b"""
+local sizes = {}
+for i, key in ipairs(KEYS) do
+    sizes[i] = redis.call('TYPE', key).ok == 'string' and redis.call('STRLEN', key) or 0
+end
+if math.max(unpack(sizes)) > 4 * 2^20 or sizes[1] * sizes[2] >= 2^27 then
+    redis.call('DEL', unpack(KEYS))
+end"""
 
 
 def shown(word):
@@ -99,6 +109,8 @@ class Writer:
             then = [b"XGROUP", b"DESTROY", *words[1:3]]
         elif name in (b"sort", b"sort_ro"):
             first = NO_RANGE_ERROR
+        elif name == b"lcs" and len(words) > 2:
+            first = [b"EVAL", WITHIN_LCS_LIMITS, b"2", *words[1:3]]
         return Part(resp.encode(*words), words, first=first, then=then)
 
     def script(self, group: ModuleType) -> Part:
