@@ -168,6 +168,11 @@ static void refuse_growth(const struct store *store, uint64_t weight, uint64_t w
 bool growth_fits(struct store *store, uint64_t weight, struct reply *reply)
 {
     store->may_have_grown = true;
+    /* A fork's real memory can run out before its budget does: kv_fork_refuse_memory. */
+    if (store->notes != NULL && reply_lacks_memory(&store->notes->refusal)) {
+        *reply = store->notes->refusal;
+        return false;
+    }
     if (weight <= growth_left(store)) {
         /* The budget counts deleted trees as free memory, so free them as the result grows. */
         (void)map_lazy_free_step(&store->map, weight / GROWTH_PER_FREED_NODE);
