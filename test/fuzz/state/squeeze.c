@@ -4,6 +4,9 @@
  */
 #include "state.h"
 
+#include "store/encoding/command_iterator.h"
+#include "store/executor/fork_notes.h"
+
 enum {
     EMPTY_REPLY_SIZE = 32, /* in the reply to a batch */
     FILLER_READS = 2,
@@ -65,6 +68,21 @@ struct probe {
     bool has_changed;
 };
 
+/* Counts the removals that have found no key. They are logged although they change nothing. */
+static size_t count_missed_removals(const struct command *batch, const struct reply *reply)
+{
+    size_t count = 0;
+    struct command_iterator commands = command_iterator_of_batch(batch->commands);
+    for (struct reader replies = reader_of(reply->data); reply->status == 0 && replies.left > 0;) {
+        struct command one;
+        struct reply its_reply;
+        CHECK(command_next(&commands, &one));
+        CHECK(reply_decode(reader_sized(&replies), &its_reply) == 0);
+        count += its_reply.status == KV_ERR_NOT_FOUND && fork_is_removal(&one, &its_reply);
+    }
+    return count;
+}
+
 /* Executes a batch on a fork. */
 static struct probe probe(struct run *run, const struct batch *batch)
 {
@@ -75,7 +93,7 @@ static struct probe probe(struct run *run, const struct batch *batch)
     kv_fork_execute(fork, command.commands, false, &reply);
     const struct probe result = {
         .size = reply.status == 0 ? reply.data.size - reply.count * EMPTY_REPLY_SIZE : 0,
-        .has_changed = kv_fork_effects_count(fork) > 0,
+        .has_changed = kv_fork_effects_count(fork) > count_missed_removals(&command, &reply),
     };
     CHECK(check_reply(run, &command, &reply, REPLY_SIZE_MAX) || !result.has_changed);
     kv_free(fork);
