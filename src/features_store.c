@@ -34,51 +34,57 @@ static const struct store_feature *const features[] = {FEATURES(ADDRESS)};
 /* The member of the feature that sets it, or NULL. The compiler reduces this to a constant. */
 #define HOOK(member)                                                                               \
     ({                                                                                             \
-        typeof_unqual(features[0]->member) hook = NULL;                                            \
+        typeof_unqual(features[0]->member) found = NULL;                                           \
         FOR_EACH_FEATURE (i) {                                                                     \
-            hook = features[i]->member != NULL ? features[i]->member : hook;                       \
+            found = features[i]->member != NULL ? features[i]->member : found;                     \
         }                                                                                          \
-        hook;                                                                                      \
+        found;                                                                                     \
     })
 
 void features_begin_entry(struct effects *effects)
 {
-    if (HOOK(begin_entry) != NULL) {
-        HOOK(begin_entry)(effects);
+    const __auto_type hook = HOOK(begin_entry);
+    if (hook != NULL) {
+        hook(effects);
     }
 }
 
 void features_end_entry(struct store *store)
 {
-    if (HOOK(end_entry) != NULL) {
-        HOOK(end_entry)(store);
+    const __auto_type hook = HOOK(end_entry);
+    if (hook != NULL) {
+        hook(store);
     }
 }
 
 void features_before_write(struct store *store, const struct command *command)
 {
-    if (HOOK(before_write) != NULL) {
-        HOOK(before_write)(store, command);
+    const __auto_type hook = HOOK(before_write);
+    if (hook != NULL) {
+        hook(store, command);
     }
 }
 
 void features_after_write(struct store *store, const struct command *command,
                           const struct reply *reply)
 {
-    if (HOOK(after_write) != NULL) {
-        HOOK(after_write)(store, command, reply);
+    const __auto_type hook = HOOK(after_write);
+    if (hook != NULL) {
+        hook(store, command, reply);
     }
 }
 
 bool features_append_changes(struct map *map)
 {
-    return HOOK(append_changes) != NULL && HOOK(append_changes)(map);
+    const __auto_type hook = HOOK(append_changes);
+    return hook != NULL && hook(map);
 }
 
 void features_sort(struct store *store, struct reader *arguments, struct reply *reply)
 {
-    if (HOOK(sort) != NULL) {
-        HOOK(sort)(store, arguments, reply);
+    const __auto_type hook = HOOK(sort);
+    if (hook != NULL) {
+        hook(store, arguments, reply);
     } else {
         reply->status = KV_ERR_COMMAND_UNKNOWN;
     }
@@ -87,8 +93,9 @@ void features_sort(struct store *store, struct reader *arguments, struct reply *
 void features_match_elements(struct store *store, const struct command *command,
                              struct reply *reply)
 {
-    if (HOOK(match_elements) != NULL) {
-        HOOK(match_elements)(store, command, reply);
+    const __auto_type hook = HOOK(match_elements);
+    if (hook != NULL) {
+        hook(store, command, reply);
     } else {
         reply->status = KV_ERR_COMMAND_UNKNOWN;
     }
@@ -96,7 +103,8 @@ void features_match_elements(struct store *store, const struct command *command,
 
 const struct command_row *internal_call_row(int64_t number)
 {
-    return HOOK(internal_call_row) != NULL ? HOOK(internal_call_row)(number) : NULL;
+    const __auto_type hook = HOOK(internal_call_row);
+    return hook != NULL ? hook(number) : NULL;
 }
 
 const struct effects_hooks *features_effects(void)

@@ -23,7 +23,6 @@
 
 static const struct store_feature search_store_feature = {.catalog = &catalog_hooks};
 
-extern statistics_rows_fn *const search_statistics[SECTION_COUNT];
 extern const struct command_rows *const search_front_rows[];
 extern const struct redis_hooks search_hooks;
 
