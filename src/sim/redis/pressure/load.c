@@ -461,6 +461,23 @@ static void put_inverting_script(struct load *load, size_t size)
     put_number(load, "", least(size - held, STRING_SIZE_MAX - 1));
 }
 
+/* The items set enough bits to allocate nearly every block of a filter of up to 150 MB. */
+void load_script_holding_and_writing(struct load *load, size_t held, size_t written)
+{
+    enum { BYTES_PER_ITEM = 9 }; /* of the filter, at this error rate */
+    begin_script(load,
+                 "local held, part, items = {}, string.rep('s', ARGV[1]), {} "
+                 "for i = 1, ARGV[2] do held[i] = i .. part end "
+                 "for i = 1, 7000 do items[i] = i end "
+                 "redis.call('BF.RESERVE', 'filter', '1e-15', ARGV[3]) "
+                 "redis.call('BF.MADD', 'filter', unpack(items)) "
+                 "return redis.call('DEL', 'filter')",
+                 3);
+    put_number(load, "", LUA_STRING_SIZE);
+    put_number(load, "", held / LUA_STRING_SIZE);
+    put_number(load, "", written / BYTES_PER_ITEM);
+}
+
 static void put_popping_script(struct load *load, size_t size)
 {
     begin_script(load, "return redis.call('LPOP', 'events', ARGV[1])", 1);

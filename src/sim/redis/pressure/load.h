@@ -62,6 +62,10 @@ void load_add(struct load *load, size_t size);
 /* A script that holds `size` bytes in Lua, and writes nothing. */
 void load_script_holding(struct load *load, size_t size);
 
+/* A script that holds `held` bytes in Lua, while one command allocates about `written` bytes. The
+ * command asks for all of that memory in advance, and cannot be stopped afterwards. */
+void load_script_holding_and_writing(struct load *load, size_t held, size_t written);
+
 /* Adds documents and one of a few indexes on them, and may then search that index or drop it. */
 void load_indexed(struct load *load, size_t size);
 

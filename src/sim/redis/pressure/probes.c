@@ -1,6 +1,6 @@
 /*
  * The probes of a pressure run. Each one knows how much memory the servers really have, and sends
- * requests that clearly fit. None of them may be refused.
+ * requests that clearly fit, which must be served. One also sends a script that clearly does not.
  */
 #include "sim/redis/pressure/pressure.h"
 
@@ -20,8 +20,8 @@ enum {
     RECOVERY_US = 120 * SECOND_US,
     REPORTED_US = 3 * SECOND_US, /* Then the leader knows the memory of all members. */
     COMPACTED_US = 10 * SECOND_US,
-    FULL_STORE_SEEDS = 7,               /* Two in so many probe a full store, which takes longer. */
-    ALLOWS_LONG_COMMANDS = LIMIT(1, 0), /* Tiny limits refuse an LREM of that length. */
+    SLOW_PROBE_SEEDS = 7,               /* Each of the slow probes runs in one of so many seeds. */
+    ALLOWS_LONG_COMMANDS = LIMIT(1, 0), /* Tiny limits refuse the probes' LREM and BF.MADD. */
     SESSIONS_SIZE = LIMIT(70, 30) * 1024 * 1024, /* twice the reserve */
     SESSION_SIZE = 250,                          /* small enough to be in the leaves */
     FILL_PERCENT = 55, /* More than half, so that a second copy does not fit. */
@@ -243,6 +243,21 @@ static void probe_cleanup(struct pressure *pressure)
     serve(pressure, "a large string after deletes");
 }
 
+/* A script's Lua values and its writes share the free memory. In the second script either would fit
+ * alone, but a server that grants both exceeds its ceiling. */
+static void probe_script_memory(struct pressure *pressure)
+{
+    struct load *load = &pressure->load;
+    load_line(load, "CONFIG SET maxmemory-policy noeviction");
+    delete_all(pressure);
+    const uint64_t room = room_for_data(load->simulation);
+    load_script_holding_and_writing(load, room / 4, room / 8);
+    serve(pressure, "a script with Lua values and a large write");
+    settle(pressure);
+    load_script_holding_and_writing(load, room / 8 * 7, room / 4 * 3);
+    (void)is_refused(pressure);
+}
+
 void pressure_probe(void *state)
 {
     struct pressure *pressure = state;
@@ -252,10 +267,13 @@ void pressure_probe(void *state)
     }
     settle(pressure);
     pressure->is_cache = kv_policy(simulation->reference_log->reference) != POLICY_NOEVICTION;
-    if (simulation->options->seed % FULL_STORE_SEEDS == 0) {
+    const uint64_t slow_probe = simulation->options->seed % SLOW_PROBE_SEEDS;
+    if (slow_probe == 0) {
         probe_cleanup(pressure);
-    } else if (simulation->options->seed % FULL_STORE_SEEDS == 1 && ALLOWS_LONG_COMMANDS) {
+    } else if (slow_probe == 1 && ALLOWS_LONG_COMMANDS) {
         probe_scattered_removal(pressure);
+    } else if (slow_probe == 3 && ALLOWS_LONG_COMMANDS) {
+        probe_script_memory(pressure);
     } else if (simulation_chance(simulation, 30)) {
         probe_slow_reader(pressure);
     } else {
