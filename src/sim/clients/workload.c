@@ -19,6 +19,10 @@ enum {
     DOWN_US_MAX = 2 * 1000 * 1000,
     CALM_TIMEOUT_MS = 10 * 1000,
     LARGE_PERCENT = 3,
+    /* Large values slow a run down. If it has other kinds of clients, the native ones write them
+     * only if seed % LARGE_PERIOD >= LARGE_FROM. No kind of client has this period. */
+    LARGE_PERIOD = 17,
+    LARGE_FROM = 13,
     EXPIRING_PERCENT = 20, /* the percentage of puts that set an expiry */
 };
 
@@ -462,8 +466,9 @@ void workload_begin(struct workload *workload)
         start(workload->actors[0]);
         return;
     }
-    /* Large values usually come from other kinds of clients. */
-    workload->large_percent = workload->link_count == 0 ? LARGE_PERCENT : 0;
+    const bool has_large_values = workload->link_count == 0 ||
+                                  workload->simulation->options->seed % LARGE_PERIOD >= LARGE_FROM;
+    workload->large_percent = has_large_values ? LARGE_PERCENT : 0;
     clients_begin(workload->simulation);
     for (size_t i = 0; i < workload->actor_count; i++) {
         start(workload->actors[i]);
