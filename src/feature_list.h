@@ -1,6 +1,7 @@
 /*
  * The features of the server. The core calls their hooks in this order, and never names them.
- * Only features_store.c and features_server.c include this file.
+ * Only features_store.c and features_server.c include this file. The native protocol belongs to the
+ * core, but uses the same hooks, so it is in every list.
  *
  * To leave a feature out, delete its line here and in `features` of meson.build. A feature may use
  * those before it, as far as the table of allowed includes in test/tidy says.
@@ -40,5 +41,16 @@
  * direct call, and a missing hook costs nothing. */
 #define FOR_EACH_FEATURE(i)                                                                        \
     _Pragma("GCC unroll 16") for (size_t i = 0; i < sizeof features / sizeof features[0]; i++)
+
+/* For a member that at most one feature sets: its value, or NULL. The compiler reduces this to a
+ * constant. */
+#define HOOK(member)                                                                               \
+    ({                                                                                             \
+        typeof_unqual(features[0]->member) found = NULL;                                           \
+        FOR_EACH_FEATURE (i) {                                                                     \
+            found = features[i]->member != NULL ? features[i]->member : found;                     \
+        }                                                                                          \
+        found;                                                                                     \
+    })
 
 #endif

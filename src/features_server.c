@@ -10,6 +10,8 @@
 #define ADDRESS(name) &name##_feature,
 static const struct feature *const features[] = {FEATURES(ADDRESS)};
 
+STATIC_CHECK(sizeof features / sizeof features[0] <= FEATURES_MAX, "callers size arrays by it");
+
 #define CALL_EACH(hook, ...)                                                                       \
     do {                                                                                           \
         FOR_EACH_FEATURE (i) {                                                                     \
@@ -18,14 +20,6 @@ static const struct feature *const features[] = {FEATURES(ADDRESS)};
             }                                                                                      \
         }                                                                                          \
     } while (0)
-
-/* For a hook that at most one feature has. If none has it, the next statement runs. */
-#define RETURN_FIRST(hook, ...)                                                                    \
-    FOR_EACH_FEATURE (i) {                                                                         \
-        if (features[i]->hook != NULL) {                                                           \
-            return features[i]->hook(__VA_ARGS__);                                                 \
-        }                                                                                          \
-    }
 
 /* Whether the hook of some feature returns `result`. Later features are then not asked. */
 #define SOME_RETURNS(result, hook, ...)                                                            \
@@ -188,13 +182,12 @@ bool route_submit(struct client_connection *connection, const struct request *re
 
 void route_submit_own(struct shards *shards, struct request request, const struct command *command)
 {
-    FOR_EACH_FEATURE (i) {
-        if (features[i]->route.submit_own != NULL) {
-            features[i]->route.submit_own(shards, request, command);
-            return;
-        }
+    const __auto_type hook = HOOK(route.submit_own);
+    if (hook != NULL) {
+        hook(shards, request, command);
+    } else {
+        submit_own(request, command);
     }
-    submit_own(request, command);
 }
 
 bool features_check_own_users(const struct map *map)
@@ -252,25 +245,20 @@ bool features_delay_apply(const struct kvapp_node *node)
 
 bool features_have_runner(void)
 {
-    FOR_EACH_FEATURE (i) {
-        if (features[i]->cluster.runner.run != NULL) {
-            return true;
-        }
-    }
-    return false;
+    return HOOK(cluster.runner.run) != NULL;
 }
 
 uint64_t features_run_scripts(struct kvapp_node *node, uint64_t first, uint64_t time_ms,
                               uint64_t room)
 {
-    RETURN_FIRST(cluster.runner.run, node, first, time_ms, room);
-    return 0;
+    const __auto_type hook = HOOK(cluster.runner.run);
+    return hook != NULL ? hook(node, first, time_ms, room) : 0;
 }
 
 bool features_may_continue_scripts(const struct kvapp_node *node)
 {
-    RETURN_FIRST(cluster.runner.may_continue, node);
-    return false;
+    const __auto_type hook = HOOK(cluster.runner.may_continue);
+    return hook != NULL && hook(node);
 }
 
 void features_cancel_scripts(struct kvapp_node *node)
@@ -285,41 +273,41 @@ void features_kill_script(const struct request *request, struct slice command)
 
 bool features_are_busy_with_scripts(const struct kvapp_node *node)
 {
-    RETURN_FIRST(cluster.runner.is_busy, node);
-    return false;
+    const __auto_type hook = HOOK(cluster.runner.is_busy);
+    return hook != NULL && hook(node);
 }
 
 bool features_share_state(const struct kvapp_node *node)
 {
-    RETURN_FIRST(cluster.runner.shares_state, node);
-    return false;
+    const __auto_type hook = HOOK(cluster.runner.shares_state);
+    return hook != NULL && hook(node);
 }
 
 /* ---- the cluster: reads ---- */
 
 bool features_claim_read(const struct command *command)
 {
-    RETURN_FIRST(cluster.claims_read, command);
-    return false;
+    const __auto_type hook = HOOK(cluster.claims_read);
+    return hook != NULL && hook(command);
 }
 
 bool features_take_read(struct kvapp_node *node, const struct request *request, struct slice bytes,
                         const struct command *command)
 {
-    RETURN_FIRST(cluster.take_read, node, request, bytes, command);
-    return false;
+    const __auto_type hook = HOOK(cluster.take_read);
+    return hook != NULL && hook(node, request, bytes, command);
 }
 
 uint64_t features_read_memory(const struct kvapp_node *node)
 {
-    RETURN_FIRST(cluster.read_memory, node);
-    return 0;
+    const __auto_type hook = HOOK(cluster.read_memory);
+    return hook != NULL ? hook(node) : 0;
 }
 
 bool features_are_rebuilding(const struct kvapp_node *node, uint64_t id)
 {
-    RETURN_FIRST(cluster.is_rebuilding, node, id);
-    return false;
+    const __auto_type hook = HOOK(cluster.is_rebuilding);
+    return hook != NULL && hook(node, id);
 }
 
 /* ---- the cluster: other servers ---- */
@@ -372,19 +360,17 @@ void features_on_peer_lost(struct front *front, uint64_t id)
 
 bool features_take_link(struct kvapp_node *node, struct io_stream *stream, struct slice hello)
 {
-    FOR_EACH_FEATURE (i) {
-        if (features[i]->cluster.take_link != NULL) {
-            features[i]->cluster.take_link(node, stream, hello);
-            return true;
-        }
+    const __auto_type hook = HOOK(cluster.take_link);
+    if (hook != NULL) {
+        hook(node, stream, hello);
     }
-    return false;
+    return hook != NULL;
 }
 
 const struct shard_directory *features_shard_directory(const struct kvapp_node *node)
 {
-    RETURN_FIRST(cluster.shard_directory, node);
-    return NULL;
+    const __auto_type hook = HOOK(cluster.shard_directory);
+    return hook != NULL ? hook(node) : NULL;
 }
 
 /* ---- the cluster: health ---- */

@@ -31,16 +31,6 @@ const struct value_kind *const value_kinds[VALUE_TYPES] = {[0 ... VALUE_TYPES - 
 #define ADDRESS(name) &name##_store_feature,
 static const struct store_feature *const features[] = {FEATURES(ADDRESS)};
 
-/* The member of the feature that sets it, or NULL. The compiler reduces this to a constant. */
-#define HOOK(member)                                                                               \
-    ({                                                                                             \
-        typeof_unqual(features[0]->member) found = NULL;                                           \
-        FOR_EACH_FEATURE (i) {                                                                     \
-            found = features[i]->member != NULL ? features[i]->member : found;                     \
-        }                                                                                          \
-        found;                                                                                     \
-    })
-
 void features_begin_entry(struct effects *effects)
 {
     const __auto_type hook = HOOK(begin_entry);
