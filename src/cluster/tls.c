@@ -190,11 +190,11 @@ static void on_check_due(struct io_timer *timer)
     struct node_tls *own = CONTAINER_OF(timer, struct node_tls, check);
     struct kvapp_node *node = own->node;
     if (io_tls_has_changed(own->tls)) {
-        read_again(node->tls, false);
+        read_again(own, false);
     } else if (own->refused[0] != '\0' && io_now_us(node->io) >= own->retry_us) {
-        read_again(node->tls, true);
+        read_again(own, true);
     }
-    warn(node->tls);
+    warn(own);
     io_timer_set(node->io, timer, io_now_us(node->io) + CHECK_US);
 }
 
