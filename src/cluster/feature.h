@@ -71,14 +71,16 @@ struct cluster_feature {
     void (*on_peer_disconnected)(struct front *front, uint64_t id);
     /* The last connection from the peer is closed. */
     void (*on_peer_lost)(struct front *front, uint64_t id);
+
+    /* ---- other shards: at most one feature has these hooks ---- */
     /* Takes over a connection to the peer port whose first frame was a FRAME_SHARD_HELLO. */
     void (*take_link)(struct kvapp_node *node, struct io_stream *stream, struct slice hello);
     /* Returns the members of all shards, whose hosts may connect in protected mode; or NULL. */
     const struct shard_directory *(*shard_directory)(const struct kvapp_node *node);
 
     /* ---- health ---- */
-    /* Adds findings that every client may see, while the server serves. Returns false if the server
-     * serves no keys, and so must not be ready. */
+    /* Adds findings that every client may see. Called only while the server is serving. Returns
+     * false if it cannot serve keys, and so must not be ready. */
     bool (*check_health)(const struct kvapp_node *node, struct health *health);
     /* Adds findings that anonymous clients must not see. They do not affect readiness. */
     void (*check_private_health)(const struct kvapp_node *node, struct health *health);
@@ -89,7 +91,8 @@ struct cluster_feature {
 void features_stage(struct kvapp_node *node);
 bool features_delay_apply(const struct kvapp_node *node);
 
-/* Without a runner, scripts must be refused, and the other functions do nothing. */
+/* If no feature has a runner, the caller must refuse scripts, and the functions of this group do
+ * nothing. */
 bool features_have_runner(void);
 uint64_t features_run_scripts(struct kvapp_node *node, uint64_t first, uint64_t time_ms,
                               uint64_t room);
@@ -110,7 +113,8 @@ int features_take_message(struct front *front, uint64_t from, const struct frame
 void features_on_peer_connected(struct front *front, uint64_t id);
 void features_on_peer_disconnected(struct front *front, uint64_t id);
 void features_on_peer_lost(struct front *front, uint64_t id);
-/* Returns false if no feature takes links. */
+/* Hands a connection from another shard's server to the shards feature. Returns false if the server
+ * was built without it, and the caller must then close the connection. */
 bool features_take_link(struct kvapp_node *node, struct io_stream *stream, struct slice hello);
 const struct shard_directory *features_shard_directory(const struct kvapp_node *node);
 

@@ -1,6 +1,6 @@
 /*
  * What a feature adds to a server. Each feature defines `struct feature` in its feature.h, and
- * src/feature_list.h lists them. The core calls a hook through the function of the same name at the
+ * src/feature_list.h lists them. The core calls the hooks through the features_* functions at the
  * end of this file, which src/features_server.c defines.
  *
  * Protocols, observers and the console's pages are not hooks: a feature registers them in `init`.
@@ -41,7 +41,7 @@ struct part {
     void (*step)(struct kvapp_node *node);
     /* Returns when the part needs a turn; UINT64_MAX: never. */
     uint64_t (*wake_us)(struct kvapp_node *node);
-    /* Whether it has no open request. Otherwise a server that stops gives it a moment. */
+    /* Whether it has no open request. A stopping server waits briefly for that. */
     bool (*is_drained)(const struct kvapp_node *node);
     /* Ends its open requests: they were not executed, or their outcome is unknown. */
     void (*stop)(struct kvapp_node *node);
@@ -58,7 +58,7 @@ struct feature {
     void (*init)(struct kvapp_node *node);
     void (*done)(struct kvapp_node *node);
     /* When the server closes, `cancel` ends background work, and `close` then starts to close
-     * connections. The server has ended once `is_closed` agrees. */
+     * connections. The server exits once every `is_closed` returns true. */
     void (*cancel)(struct kvapp_node *node);
     void (*close)(struct kvapp_node *node);
     bool (*is_closed)(const struct kvapp_node *node);
@@ -74,7 +74,8 @@ struct feature {
     /* Its hooks into Redis connections. Only the Redis front looks inside. */
     const struct redis_hooks *redis_hooks;
     struct route_hooks route;
-    /* A feature may have users of its own, as etcd does. Whether they are in force: */
+    /* A feature may have users besides the ACL users, as etcd does. These return whether it
+     * requires its clients to log in as one of them, and whether it has a user of this name. */
     bool (*checks_own_users)(const struct map *map);
     bool (*has_own_user)(const struct map *map, struct slice name);
 
@@ -108,7 +109,7 @@ enum { FEATURES_MAX = 16 };
 /* Fills the index with the commands of the store and of all connections. It needs no server. */
 void features_index_commands(struct redis_index *index);
 
-/* Returns the number of features that have `redis_hooks`. */
+/* Lists the features' `redis_hooks` that are not NULL, and returns their number. */
 size_t features_list_redis_hooks(const struct redis_hooks *ret_sets[FEATURES_MAX]);
 
 bool features_check_own_users(const struct map *map);

@@ -34,7 +34,7 @@ struct shard_refusal {
     struct buf directory; /* the data of the result, which the caller frees */
 };
 
-/* A feature's hooks for routing. Each may be NULL. */
+/* A feature's hooks for routing. Each may be NULL, and at most one feature has `submit_own`. */
 struct route_hooks {
     /* The log has a split, so a server without --shard must not pass for a cluster without shards
      * while it replays that log. */

@@ -87,8 +87,8 @@ struct catalog_hooks {
     void (*flatten)(struct map *map);                       /* turns all items into strings */
 };
 
-/* Each member may be NULL, and at most one feature sets it. Those that every write needs are not in
- * a table, so that they become direct calls. */
+/* Each member may be NULL, and at most one feature sets it. The hooks that every write calls are
+ * members of this struct rather than of `effects`, so that they become direct calls. */
 struct store_feature {
     /* Called only if store->effects is set: around each entry, and around each write that is not a
      * batch. The pairs do not nest. */
@@ -118,7 +118,8 @@ struct store_feature {
     const struct catalog_hooks *catalog;
 };
 
-/* These call the hook. Without it, a command fails with KV_ERR_COMMAND_UNKNOWN. */
+/* These call the hook if a feature has it. Otherwise they do nothing, except that features_sort and
+ * features_match_elements fail with KV_ERR_COMMAND_UNKNOWN. */
 void features_begin_entry(struct effects *effects);
 void features_end_entry(struct store *store);
 void features_before_write(struct store *store, const struct command *command);
@@ -130,7 +131,7 @@ void features_match_elements(struct store *store, const struct command *command,
                              struct reply *reply);
 const struct command_row *internal_call_row(int64_t number);
 
-/* These return the table, or NULL if no feature has it. */
+/* These return a group of hooks, or NULL if no feature has it. */
 const struct effects_hooks *features_effects(void);
 const struct change_stream_hooks *features_change_stream(void);
 const struct etcd_databases *features_databases(void);

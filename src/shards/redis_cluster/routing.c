@@ -94,7 +94,8 @@ static bool needs_shard(const struct command_row *row)
            strcmp(row->group, "cluster") == 0;
 }
 
-/* A change of the users goes to shard 0 on its own: see submit. */
+/* All shards share the users and settings, so `submit` sends a command that changes them to shard
+ * 0. It cannot be part of a transaction or a pipeline batch, which this shard would execute. */
 static enum redis_taken check_change(const struct handler_call *call)
 {
     if (call->redis->mode == REDIS_MODE_MULTI && slot_report_refuses(call, SLOT_SHARED_CHANGE)) {

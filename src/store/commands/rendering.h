@@ -51,9 +51,11 @@ struct rendering_context {
     uint64_t now_ms;       /* cluster time, for TTL */
     const struct map *map; /* this server's keys, to end the page of a SCAN; NULL: not available */
     struct slice notes;    /* what `translate` has noted */
-    /* Where the strings of loans (store/large_values/loans.h) go: */
-    struct buf *gaps;    /* The reply leaves them out, and this gets a struct reply_gap for each. */
-    struct loans *loans; /* Without `gaps`, they are copied from here. */
+    /* In a store's reply, a large string is only a reference: a loan (store/large_values/loans.h).
+     * If `gaps` is set, the output omits the string's bytes, and `gaps` gets a struct reply_gap, so
+     * that the connection can stream them later. Otherwise they are copied from `loans`. */
+    struct buf *gaps;
+    struct loans *loans;
     struct reply_outlet *outlet; /* NULL: the whole reply stays in the writer's buffer */
 };
 
