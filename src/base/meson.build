@@ -46,7 +46,6 @@ base_sources = files(
 base_lib = static_library(
     'base',
     base_sources,
-    c_args: is_static ? '-DKVAPP_STATIC' : [],
     dependencies: [xxhash, openssl],
     kwargs: part,
 )

@@ -1,20 +1,9 @@
 #include "base/text_encoding.h"
+#include "base/assert.h"
+#include "base/utf8.h"
 
 #include <errno.h>
 #include <iconv.h>
-
-/* glibc loads UTF-16 from a shared library, which the static program cannot rely on. UCS-2 is built
- * in, and is the same without surrogate pairs. UCS-4, which is UTF-32, is built in too. */
-#ifdef KVAPP_STATIC
-#define UTF16 "UCS-2"
-#define INVALID_TEXT                                                                               \
-    "the text is damaged, or has a character such as an emoji, which the static binary cannot "    \
-    "read in UTF-16; save it as UTF-8"
-#else
-#define UTF16 "UTF-16"
-#define INVALID_TEXT                                                                               \
-    "the text is not valid in the encoding of its byte order mark; save it as UTF-8"
-#endif
 
 static const char *take_mark(struct text_decoder *decoder, struct slice *bytes)
 {
@@ -23,8 +12,8 @@ static const char *take_mark(struct text_decoder *decoder, struct slice *bytes)
         size_t size;
         const char *charset;
     } marks[] = {
-        {"\xff\xfe\0\0", 4, "UCS-4LE"}, {"\0\0\xfe\xff", 4, "UCS-4BE"}, {"\xff\xfe", 2, UTF16 "LE"},
-        {"\xfe\xff", 2, UTF16 "BE"},    {TEXT_UTF8_MARK, 3, NULL},
+        {"\xff\xfe\0\0", 4, "UCS-4LE"}, {"\0\0\xfe\xff", 4, "UCS-4BE"}, {"\xff\xfe", 2, "UCS-2LE"},
+        {"\xfe\xff", 2, "UCS-2BE"},     {TEXT_UTF8_MARK, 3, NULL},
     };
     decoder->has_begun = true;
     for (size_t i = 0; i < sizeof marks / sizeof marks[0]; i++) {
@@ -41,25 +30,50 @@ static const char *take_mark(struct text_decoder *decoder, struct slice *bytes)
     return NULL;
 }
 
+/* Converts the surrogate pair that iconv has stopped at. Returns 0, EINVAL if the pair is
+ * incomplete, or EILSEQ. */
+static int take_pair(const char *charset, struct slice *bytes, struct buf *out)
+{
+    const bool is_big = strcmp(charset, "UCS-2BE") == 0;
+    const uint8_t *at = bytes->data;
+    if ((!is_big && strcmp(charset, "UCS-2LE") != 0) || at[!is_big] >> 2 != 0xd8 >> 2) {
+        return EILSEQ;
+    }
+    if (bytes->size < 4 || at[2 + !is_big] >> 2 != 0xdc >> 2) {
+        return bytes->size < 4 ? EINVAL : EILSEQ;
+    }
+    const uint32_t high = (at[!is_big] & 3U) << 8 | at[is_big];
+    const uint32_t low = (at[2 + !is_big] & 3U) << 8 | at[2 + is_big];
+    out->size += utf8_from_character(0x10000 + (high << 10 | low), buf_reserve(out, UTF8_SIZE_MAX));
+    *bytes = slice_of(at + 4, bytes->size - 4);
+    return 0;
+}
+
+/* glibc loads UTF-16 from a shared library, which the static binary lacks. UCS-2 is built in, and
+ * is the same without surrogate pairs. So is UCS-4, which is UTF-32. */
 static const char *convert(const char *charset, struct slice *bytes, bool is_last, struct buf *out)
 {
     iconv_t converter = iconv_open("UTF-8", charset);
-    if (converter == (iconv_t)-1) {
-        return "this system's iconv cannot convert UTF-16; save the text as UTF-8";
+    CHECK(converter != (iconv_t)-1);
+    int err = 0;
+    while (err == 0 && bytes->size > 0) {
+        const size_t capacity = bytes->size / 2 * 3 + 1; /* Two bytes become at most three. */
+        size_t room = capacity;
+        char *from = (char *)bytes->data;
+        char *to = (char *)buf_reserve(out, capacity);
+        err = iconv(converter, &from, &bytes->size, &to, &room) == (size_t)-1 ? errno : 0;
+        bytes->data = (const uint8_t *)from;
+        out->size += capacity - room;
+        err = err == EILSEQ ? take_pair(charset, bytes, out) : err;
     }
-    const size_t capacity = bytes->size / 2 * 3 + 1; /* Two bytes become at most three. */
-    size_t room = capacity;
-    char *from = (char *)bytes->data;
-    char *to = (char *)buf_reserve(out, capacity);
-    const int err = iconv(converter, &from, &bytes->size, &to, &room) == (size_t)-1 ? errno : 0;
     (void)iconv_close(converter);
-    bytes->data = (const uint8_t *)from;
-    out->size += capacity - room;
     if (err == EINVAL) {
         return is_last ? "the text ends in the middle of a character; save it again, as UTF-8"
                        : NULL;
     }
-    return err == 0 ? NULL : INVALID_TEXT;
+    return err == 0
+               ? NULL
+               : "the text is not valid in the encoding of its byte order mark; save it as UTF-8";
 }
 
 const char *text_decode_chunk(struct text_decoder *decoder, struct slice *bytes, bool is_last,

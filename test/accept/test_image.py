@@ -89,13 +89,11 @@ def utf_16_needs_no_modules_of_glibc(env: Environment) -> None:
         raise Skip("only root can leave out the files of this system")
     root = os.path.join(env.folder, "root")
     image().unpack(root)
-    for comment, is_read in ("\u65e5\u672c", True), ("\U0001f600", False):
-        with open(os.path.join(root, "kvapp.conf"), "w", encoding="utf-16") as file:
-            file.write(f"# {comment}\nbind = 127.0.0.1:8080\n")
-        done = subprocess.run(["chroot", root, "/bin/kvapp", "config", "check", "/kvapp.conf"],
-                              capture_output=True, text=True, check=False)
-        expect_equal((done.returncode == 0, "save it as UTF-8" in done.stdout + done.stderr),
-                     (is_read, not is_read), str(done))
+    with open(os.path.join(root, "kvapp.conf"), "w", encoding="utf-16") as file:
+        file.write("# \u65e5\u672c \U0001f600\nbind = 127.0.0.1:8080\n")
+    done = subprocess.run(["chroot", root, "/bin/kvapp", "config", "check", "/kvapp.conf"],
+                          capture_output=True, text=True, check=False)
+    expect_equal(done.returncode, 0, str(done))
 
 
 @case()

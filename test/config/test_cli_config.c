@@ -146,10 +146,10 @@ static void a_new_path_that_is_not_in_utf8_is_doubtful(void **state)
 static void utf16_is_read(void **state)
 {
     (void)state;
-    static const char text[] = "# \u00e4\r\nnode-id = 7\r\n";
+    static const char text[] = "# \u00e4\U0001f600\r\nnode-id = 7\r\n";
     for (int is_big = 0; is_big < 2; is_big++) {
         struct buf bytes = {0};
-        const uint16_t units[] = {0xfeff, '#', ' ', 0xe4, '\r', '\n'};
+        const uint16_t units[] = {0xfeff, '#', ' ', 0xe4, 0xd83d, 0xde00, '\r', '\n'};
         for (size_t i = 0; i < sizeof units / sizeof units[0]; i++) {
             buf_put_u8(&bytes, (uint8_t)(is_big ? units[i] >> 8 : units[i]));
             buf_put_u8(&bytes, (uint8_t)(is_big ? units[i] : units[i] >> 8));

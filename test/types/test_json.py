@@ -305,6 +305,9 @@ def the_client_names_an_encoding_that_it_cannot_read(env: Environment) -> None:
                         ("[1]".encode("utf-32-be"), b"without a byte order mark"),
                         ("1".encode("utf-32-le"), b"without a byte order mark"),
                         ('"\ud83d"'.encode("utf-16", "surrogatepass"), b"not valid"),
+                        ('"\ude00"'.encode("utf-16", "surrogatepass"), b"not valid"),
+                        ('"\ud83d"'.encode("utf-32", "surrogatepass"), b"not valid"),
+                        ('"\U0001f600'.encode("utf-16")[:-2], b"middle of a character"),
                         ("12".encode("utf-16")[:-1], b"middle of a character")):
         done = env.client(cluster, "json.set", "doc", "$", "-x", stdin=file)
         expect(done.returncode == 2 and words in done.stderr, "a refusal", done)
