@@ -39,6 +39,12 @@ static inline const uint8_t *slice_end(struct slice bytes)
     return bytes.size == 0 ? bytes.data : bytes.data + bytes.size;
 }
 
+/* Returns what follows the first `size` bytes, which must exist. */
+static inline struct slice slice_after(struct slice bytes, size_t size)
+{
+    return slice_of(bytes.data + size, bytes.size - size);
+}
+
 bool slice_equal(struct slice a, struct slice b);
 
 /* Compares unsigned bytes lexicographically. A prefix comes before the longer slice. Returns <0, 0
@@ -161,6 +167,13 @@ static inline void buf_append(struct buf *buf, const void *data, size_t size)
 static inline void buf_append_slice(struct buf *buf, struct slice bytes)
 {
     buf_append(buf, bytes.data, bytes.size);
+}
+
+/* Replaces the contents. `bytes` must not point into the buffer. */
+static inline void buf_set(struct buf *buf, struct slice bytes)
+{
+    buf_clear(buf);
+    buf_append_slice(buf, bytes);
 }
 
 static inline void buf_put_u8(struct buf *buf, uint8_t value)

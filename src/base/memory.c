@@ -1,6 +1,7 @@
 #include "base/memory.h"
 
 #include "base/amounts.h"
+#include "base/bytes.h"
 #include "base/last_words.h"
 
 #include <malloc.h>
@@ -225,4 +226,15 @@ char *memory_copy_string(const char *string)
 {
     size_t size = strlen(string) + 1;
     return memcpy(memory_new(1, size), string, size);
+}
+
+char *memory_format(const char *format, ...)
+{
+    struct buf text = {0};
+    va_list arguments;
+    va_start(arguments, format);
+    buf_vprint(&text, format, arguments);
+    va_end(arguments);
+    buf_put_u8(&text, '\0');
+    return (char *)text.data;
 }

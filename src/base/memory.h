@@ -112,4 +112,7 @@ void memory_trim(void);
 
 char *memory_copy_string(const char *string);
 
+/* Returns the formatted text as a new string. */
+__attribute__((format(printf, 1, 2))) char *memory_format(const char *format, ...);
+
 #endif

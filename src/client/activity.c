@@ -136,8 +136,7 @@ static void on_reply(void *context, const struct kvapp_reply *reply)
     struct viewed *viewed = context;
     viewed->is_waiting = false;
     viewed->status = reply->status;
-    buf_clear(&viewed->payload);
-    buf_append(&viewed->payload, reply->data, reply->size);
+    buf_set(&viewed->payload, slice_of(reply->data, reply->size));
 }
 
 /* Asks all members that do not owe an answer to the last look. */

@@ -312,8 +312,7 @@ static void scan_one_string(struct kvapp_client *client, const struct kvapp_rang
          call(client, &list, ret_reply) == 0 && kvapp_reply_next(ret_reply, false, &cursor, &item);
          cursor = 0) {
         const struct kvapp_reply listed = *ret_reply;
-        buf_clear(&start);
-        buf_append(&start, item.key, item.key_size);
+        buf_set(&start, slice_of(item.key, item.key_size));
         if (kvapp_get(client, start.data, start.size, ret_reply) == 0) {
             struct buf page = {0};
             buf_put_sized(&page, buf_slice(&start));

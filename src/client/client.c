@@ -387,8 +387,7 @@ static void call_done(void *context, const struct kvapp_reply *reply)
     struct call *call = context;
     struct buf *kept = &call->client->reply;
     call->reply = *reply;
-    buf_clear(kept);
-    buf_append(kept, reply->data, reply->size);
+    buf_set(kept, slice_of(reply->data, reply->size));
     call->reply.data = kept->data;
     call->finished = true;
 }

@@ -35,8 +35,7 @@ struct config_call {
 /* Returns the text with a zero byte after it, which lives until `texts` changes. */
 static const char *string_of(struct buf *texts, struct slice text)
 {
-    buf_clear(texts);
-    buf_append_slice(texts, text);
+    buf_set(texts, text);
     buf_put_u8(texts, 0);
     return (const char *)texts->data;
 }

@@ -46,8 +46,7 @@ static void on_done(void *context, const struct kvapp_reply *reply)
     struct attempt *attempt = context;
     attempt->status = reply->status;
     attempt->is_waiting = false;
-    buf_clear(&attempt->payload);
-    buf_append(&attempt->payload, reply->data, reply->size);
+    buf_set(&attempt->payload, slice_of(reply->data, reply->size));
 }
 
 static int fail_malformed(const struct attempt *attempt)

@@ -24,8 +24,7 @@ void client_shards_init(struct kvapp_client *client, const char *lists)
 {
     create_shards(client);
     struct client_shards *shards = client->shards;
-    shards->lists = memory_new(strlen(lists) + 1, 1);
-    memcpy(shards->lists, lists, strlen(lists));
+    shards->lists = memory_copy_string(lists);
     shards->directory->count = address_list_count_shards(lists);
     for (unsigned slot = 0; slot < SLOTS; slot++) {
         shards->directory->owners[slot] = (uint8_t)slot_even_owner(slot, shards->directory->count);

@@ -45,9 +45,9 @@ static void reject(struct kvapp_client *client, struct slice text, struct kvapp_
         reply->status = KV_ERR_FORBIDDEN;
     }
     if (slice_has_prefix(text, code)) {
-        text = slice_of(text.data + code.size, text.size - code.size);
+        text = slice_after(text, code.size);
     }
-    client_explain(client, "%.*s", (int)text.size, (const char *)text.data);
+    client_explain(client, "%.*s", SLICE_ARGS(text));
 }
 
 /* ---- calls ---- */

@@ -9,7 +9,7 @@ static const char malformed[] = "the body must be a JSON array of commands, each
 static void skip_spaces(struct slice *rest)
 {
     while (rest->size > 0 && rest->data[0] != '\0' && strchr(" \t\r\n", rest->data[0]) != NULL) {
-        *rest = slice_of(rest->data + 1, rest->size - 1);
+        *rest = slice_after(*rest, 1);
     }
 }
 
@@ -20,7 +20,7 @@ static bool take(struct slice *rest, char token)
     if (rest->size == 0 || rest->data[0] != (uint8_t)token) {
         return false;
     }
-    *rest = slice_of(rest->data + 1, rest->size - 1);
+    *rest = slice_after(*rest, 1);
     return true;
 }
 

@@ -176,8 +176,7 @@ static bool write_command_refusal(struct http_connection *http, const struct htt
 {
     struct client_connection *connection = http->connection;
     struct visit *visit = visit_of(http);
-    const struct slice body = slice_of(http->server.unread.data + http->server.head_size,
-                                       http->server.unread.size - http->server.head_size);
+    const struct slice body = slice_after(buf_slice(&http->server.unread), http->server.head_size);
     const bool is_complete = body.size >= request->body_size;
     struct http_refusal refusal = {0};
     const bool is_admitted =

@@ -91,8 +91,7 @@ static const struct route *find_route(struct slice path)
     const size_t size = strlen(path_prefix);
     for (size_t i = 0; i < sizeof routes / sizeof routes[0]; i++) {
         if (slice_has_prefix(path, slice_of(path_prefix, size)) &&
-            slice_equal(slice_of(path.data + size, path.size - size),
-                        slice_of_string(routes[i].name))) {
+            slice_equal(slice_after(path, size), slice_of_string(routes[i].name))) {
             return &routes[i];
         }
     }

@@ -95,8 +95,7 @@ struct walk {
 /* Returns the rank of the first key after all that have the prefix. */
 static uint64_t rank_after(struct walk *walk, struct slice prefix)
 {
-    buf_clear(&walk->bound);
-    buf_append_slice(&walk->bound, prefix);
+    buf_set(&walk->bound, prefix);
     return prefix_to_end(&walk->bound) ? items_rank(walk->items, buf_slice(&walk->bound))
                                        : items_count(walk->items);
 }
@@ -205,9 +204,7 @@ static enum route_step finish(struct walk *walk, const struct item *next)
     struct buf *out = &walk->query->out;
     buf_put_u8(out, ']');
     if (next != NULL) {
-        reply_put_escaped(
-            out, "next",
-            slice_of(next->key.data + walk->prefix.size, next->key.size - walk->prefix.size));
+        reply_put_escaped(out, "next", slice_after(next->key, walk->prefix.size));
     }
     if (walk->sees_all) {
         const uint64_t first = items_rank(walk->items, walk->prefix);
@@ -232,8 +229,7 @@ static enum route_step walk_on(struct walk *walk)
             return finish(walk, NULL);
         }
         if (!scan->has_time) {
-            buf_clear(&scan->position);
-            buf_append_slice(&scan->position, item->key);
+            buf_set(&scan->position, item->key);
             return ROUTE_AGAIN;
         }
         bool was_costly = !walk->sees_all;

@@ -76,8 +76,7 @@ static void respond(struct client_connection *connection, int status, struct sli
     buf_print(&body, "%s\n", line);
     http_put_status(status, NULL, out);
     if (reader.size > 0) {
-        buf_print(out, "Access-Control-Allow-Origin: %.*s\r\n", (int)reader.size,
-                  (const char *)reader.data);
+        buf_print(out, "Access-Control-Allow-Origin: %.*s\r\n", SLICE_ARGS(reader));
     }
     buf_print(out, "Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n");
     http_put_last_body("text/plain", buf_slice(&body), out);

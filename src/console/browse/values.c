@@ -163,7 +163,7 @@ static bool skip_to_cursor(struct query *query, const struct elements *elements,
     const bool is_backward = query->scan.is_backward;
     uint64_t rank = 0;
     if (elements->is_sorted && slice_has_prefix(cursor, slice_of_string(":"))) {
-        rank = rank_of(elements, slice_of(cursor.data + 1, cursor.size - 1), is_backward);
+        rank = rank_of(elements, slice_after(cursor, 1), is_backward);
     } else if (cursor.size == 0 || number_parse_digits(cursor, &rank)) {
         rank = is_backward ? minus(elements_count(elements), rank) : rank;
     } else {

@@ -60,7 +60,7 @@ static bool parse_faults(struct slice text, uint32_t *ret_faults)
             return false;
         }
         size_t used = comma == NULL ? size : size + 1;
-        text = slice_of(text.data + used, text.size - used);
+        text = slice_after(text, used);
     }
     return true;
 }

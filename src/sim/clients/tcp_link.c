@@ -153,8 +153,7 @@ static void begin_connect(struct tcp_link *link)
 
 static void begin_send(struct tcp_link *link)
 {
-    buf_clear(&link->on_way);
-    buf_append_slice(&link->on_way, buf_slice(&link->out));
+    buf_set(&link->on_way, buf_slice(&link->out));
     buf_clear(&link->out);
     link->is_sending = true;
     link->sent_size += link->on_way.size;

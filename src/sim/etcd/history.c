@@ -227,8 +227,7 @@ void etcd_history_check_error(struct etcd_history *history, struct etcd_note *no
         if (strstr(message, "compacted") != NULL && !note->request.has_writes) {
             simulation_reached(simulation, REACHED_ETCD_COMPACTED);
         }
-        buf_clear(&history->found);
-        buf_append_slice(&history->found, slice_of_string(message));
+        buf_set(&history->found, slice_of_string(message));
         check_found(history, note, 0);
     }
 }

@@ -283,8 +283,7 @@ static enum action after_response(struct lock_client *client)
     case GRANT_LEASE:
         return LOCK;
     case LOCK:
-        buf_clear(&client->key);
-        buf_append_slice(&client->key, protobuf_bytes(response, LOCKED_KEY));
+        buf_set(&client->key, protobuf_bytes(response, LOCKED_KEY));
         client->won_revision = api_revision(response);
         client->won_starts = start_count(simulation->cluster);
         if (client->token[0] != '\0') {

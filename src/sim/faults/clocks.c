@@ -238,9 +238,8 @@ void clocks_check_expired(const struct clocks *clocks, const struct record *reco
         simulation_fail(clocks->simulation, "expiry",
                         "entry %" PRIu64 ":%" PRIu64 " expires %.*s, which entry %" PRIu64
                         " wrote %" PRIu64 " ms earlier with a TTL of %" PRIu64 " ms",
-                        record->index, record->term, (int)expired->key.size,
-                        (const char *)expired->key.data, written->index, lived_us / 1000,
-                        due_us / 1000);
+                        record->index, record->term, SLICE_ARGS(expired->key), written->index,
+                        lived_us / 1000, due_us / 1000);
     }
 }
 
@@ -285,8 +284,7 @@ void clocks_check_read(const struct clocks *clocks, const struct stamp *asked, s
             clocks->simulation, "expiry",
             "a read finds %.*s, which had expired %" PRIu64
             " ms before the read was sent; the leader's clock lagged by at most %" PRIu64 " ms",
-            (int)key.size, (const char *)key.data, asked->true_us / 1000 - expires_ms,
-            explained_us / 1000);
+            SLICE_ARGS(key), asked->true_us / 1000 - expires_ms, explained_us / 1000);
     }
 }
 

@@ -213,7 +213,7 @@ static bool is_limit(const struct redis_reply *reply)
     }
     const struct slice aborted = slice_of_string("EXECABORT Transaction discarded because of: ");
     const size_t skipped = slice_has_prefix(reply->text, aborted) ? aborted.size : 0;
-    const struct slice text = slice_of(reply->text.data + skipped, reply->text.size - skipped);
+    const struct slice text = slice_after(reply->text, skipped);
     return slice_has_prefix(text, slice_of_string("ERR the reply would be too large")) ||
            slice_has_prefix(text, slice_of_string("ERR too much work"));
 }
@@ -228,7 +228,7 @@ static void check_nothing_lost(const struct generated_client *client, struct sli
         if (is_limit(&reply)) {
             simulation_fail(client->link.simulation, "redis",
                             "a transaction took effect although a command got: %.*s",
-                            (int)reply.text.size, (const char *)reply.text.data);
+                            SLICE_ARGS(reply.text));
         }
         (void)reader_bytes(&rest, size);
     }
@@ -266,8 +266,7 @@ static size_t take_reply(struct generated_client *client, struct slice bytes)
         return size;
     }
     if (reply.kind == '-') {
-        SIMULATION_TRACE(link->simulation, "generated client", "%.*s", (int)reply.text.size,
-                         (const char *)reply.text.data);
+        SIMULATION_TRACE(link->simulation, "generated client", "%.*s", SLICE_ARGS(reply.text));
     }
     if (client->replies_left == 0) {
         simulation_fail(link->simulation, "redis", "generated requests got too many replies");
@@ -287,7 +286,7 @@ static size_t on_received(struct tcp_link *link, struct slice bytes)
     struct generated_client *client = link->clients;
     size_t used = 0;
     for (size_t size = 1; size > 0 && used < bytes.size; used += size) {
-        size = take_reply(client, slice_of(bytes.data + used, bytes.size - used));
+        size = take_reply(client, slice_after(bytes, used));
     }
     return used;
 }

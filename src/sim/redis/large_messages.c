@@ -88,7 +88,7 @@ static size_t subscriber_received(struct tcp_link *link, struct slice bytes)
     struct redis_reply values[4];
     size_t used = 0;
     for (;;) {
-        const struct slice rest = slice_of(bytes.data + used, bytes.size - used);
+        const struct slice rest = slice_after(bytes, used);
         size_t size = redis_replies_decode(rest, values, 1);
         if (size > 0 && values[0].kind == '*') {
             size = redis_replies_decode(rest, values, 4);
@@ -178,8 +178,7 @@ static size_t publisher_received(struct tcp_link *link, struct slice bytes)
     size_t used = 0;
     size_t size = 0;
     while (clients->replies_left > 0 &&
-           redis_reply_decode_whole(slice_of(bytes.data + used, bytes.size - used), &reply,
-                                    &size) == 0) {
+           redis_reply_decode_whole(slice_after(bytes, used), &reply, &size) == 0) {
         used += size;
         clients->replies_left--;
     }

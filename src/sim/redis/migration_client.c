@@ -175,7 +175,7 @@ static size_t on_received(struct tcp_link *link, struct slice bytes)
     struct redis_reply reply;
     size_t used = 0;
     for (size_t size; client->replies_left > 0; used += size) {
-        const struct slice rest = slice_of(bytes.data + used, bytes.size - used);
+        const struct slice rest = slice_after(bytes, used);
         if (redis_reply_decode_whole(rest, &reply, &size) != 0) {
             return used;
         }

@@ -334,8 +334,7 @@ static struct operation_note *note_of(const struct workload *workload,
         number = number == 0 ? workload_number(command->value) : number;
         number = number == 0 ? workload_piece(command->value) : number;
     } else if (command->operation == OPERATION_DELETE && slice_has_prefix(command->key, mark)) {
-        number =
-            workload_number(slice_of(command->key.data + mark.size, command->key.size - mark.size));
+        number = workload_number(slice_after(command->key, mark.size));
     } else {
         number = redis_scripts_loaded(command);
     }

@@ -107,7 +107,7 @@ static struct redis_reply reason_of(const struct redis_reply *error)
     const struct slice abort = slice_of_string("EXECABORT Transaction discarded because of: ");
     struct redis_reply reason = *error;
     if (slice_has_prefix(reason.text, abort)) {
-        reason.text = slice_of(reason.text.data + abort.size, reason.text.size - abort.size);
+        reason.text = slice_after(reason.text, abort.size);
     }
     return reason;
 }
@@ -141,7 +141,7 @@ static int status_of(struct redis_pipeline *pipeline, const struct redis_reply *
         return errors[i].status;
     }
     simulation_fail(simulation, "redis", "a client gets an unexpected error: %.*s",
-                    (int)value->text.size, (const char *)value->text.data);
+                    SLICE_ARGS(value->text));
     return 0;
 }
 
@@ -332,7 +332,7 @@ bool redis_pipeline_check_replies(struct redis_pipeline *pipeline, struct slice 
         size_t size = 0;
         err = redis_pipeline_is_done(pipeline)
                   ? KV_ERR_MALFORMED
-                  : check_next(pipeline, slice_of(bytes.data + used, bytes.size - used), &size);
+                  : check_next(pipeline, slice_after(bytes, used), &size);
         if (err == 0) {
             used += size;
             pipeline->answered++;

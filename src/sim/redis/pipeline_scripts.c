@@ -69,7 +69,7 @@ uint64_t redis_scripts_loaded(const struct command *command)
     (void)reader_sized(&record);
     const struct slice text = reader_sized(&record);
     const size_t size = sizeof library - 1;
-    return workload_number(slice_of(text.data + size, text.size - size));
+    return workload_number(slice_after(text, size));
 }
 
 static void add_function(struct redis_pipeline *pipeline)

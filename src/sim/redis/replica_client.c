@@ -146,7 +146,7 @@ static size_t on_received(struct tcp_link *link, struct slice bytes)
     struct replica_client *client = link->clients;
     size_t used = 0;
     for (size_t size = 1; size > 0 && used < bytes.size && !link->must_close; used += size) {
-        size = take_next(client, slice_of(bytes.data + used, bytes.size - used));
+        size = take_next(client, slice_after(bytes, used));
     }
     return used;
 }

@@ -75,7 +75,7 @@ static void take_message(struct subscription_clients *clients, struct slice text
         connection == 0 || connection > clients->publishing_count ||
         number > clients->publishings[connection - 1].sent) {
         simulation_fail(clients->simulation, "subscription", "no client published the message %.*s",
-                        (int)text.size, (const char *)text.data);
+                        SLICE_ARGS(text));
         return;
     }
     struct publishing *publishing = &clients->publishings[connection - 1];
@@ -99,8 +99,7 @@ static size_t take_push(struct subscription_clients *clients, struct slice bytes
     size_t used = 0;
     for (size_t i = 0; i < 1 + PARTS; i++) {
         size_t size = 0;
-        const int err =
-            redis_reply_decode(slice_of(bytes.data + used, bytes.size - used), &parts[i], &size);
+        const int err = redis_reply_decode(slice_after(bytes, used), &parts[i], &size);
         if (err == KV_ERR_INCOMPLETE) {
             return 0;
         }
@@ -109,7 +108,7 @@ static size_t take_push(struct subscription_clients *clients, struct slice bytes
         }
         if (err != 0 || (i == 0 && (parts[0].kind != '*' || parts[0].number != PARTS))) {
             simulation_fail(clients->simulation, "subscription", "a subscriber gets %.*s",
-                            (int)bytes.size, (const char *)bytes.data);
+                            SLICE_ARGS(bytes));
             return 0;
         }
         used += size;
@@ -125,7 +124,7 @@ static size_t subscriber_received(struct tcp_link *link, struct slice bytes)
     size_t used = 0;
     size_t size = 1;
     while (size > 0 && used < bytes.size && !simulation_failed(link->simulation)) {
-        size = take_push(link->clients, slice_of(bytes.data + used, bytes.size - used));
+        size = take_push(link->clients, slice_after(bytes, used));
         used += size;
     }
     return used;
@@ -150,8 +149,8 @@ static size_t publisher_received(struct tcp_link *link, struct slice bytes)
         return 0;
     }
     if (err != 0 || !link->is_asking || (reply.kind != ':' && reply.kind != '-')) {
-        simulation_fail(link->simulation, "subscription", "PUBLISH returns %.*s", (int)bytes.size,
-                        (const char *)bytes.data);
+        simulation_fail(link->simulation, "subscription", "PUBLISH returns %.*s",
+                        SLICE_ARGS(bytes));
         return 0;
     }
     if (!is_ending(link->clients) && simulation_chance(link->simulation, 10)) {

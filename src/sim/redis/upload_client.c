@@ -169,8 +169,7 @@ static void take_read(struct upload_client *client, const struct redis_reply *re
 static void take_outcome(struct upload_client *client, const struct redis_reply *reply)
 {
     if (reply->kind != '-') {
-        buf_clear(&client->stored);
-        buf_append_slice(&client->stored, buf_slice(&client->written));
+        buf_set(&client->stored, buf_slice(&client->written));
     } else if (redis_reply_starts_with(reply, "UNKNOWN")) {
         take_new_key(client);
     }

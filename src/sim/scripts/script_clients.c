@@ -251,7 +251,7 @@ static size_t worker_received(struct tcp_link *link, struct slice bytes)
     struct script_clients *clients = link->clients;
     size_t used = 0;
     for (size_t size = 1; size > 0 && !simulation_failed(link->simulation); used += size) {
-        size = worker_take(clients, slice_of(bytes.data + used, bytes.size - used));
+        size = worker_take(clients, slice_after(bytes, used));
     }
     if (clients->expected_count > 0 && clients->answered == clients->expected_count) {
         clients->expected_count = 0;
@@ -344,7 +344,7 @@ static void take_message(struct script_clients *clients, struct slice text)
         clients->messages[number].received == clients->subscription) {
         simulation_fail(clients->simulation, "subscription",
                         "the listener gets the message %.*s twice, or it was never published",
-                        (int)text.size, (const char *)text.data);
+                        SLICE_ARGS(text));
         return;
     }
     check_order(clients, number);
@@ -379,7 +379,7 @@ static size_t listener_received(struct tcp_link *link, struct slice bytes)
     struct redis_reply values[4];
     size_t used = 0;
     for (;;) {
-        const struct slice rest = slice_of(bytes.data + used, bytes.size - used);
+        const struct slice rest = slice_after(bytes, used);
         const bool is_pong = redis_replies_decode(rest, values, 1) > 0 && values[0].number == 2;
         const size_t size = redis_replies_decode(rest, values, is_pong ? 3 : 4);
         if (size == 0) {

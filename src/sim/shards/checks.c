@@ -54,7 +54,7 @@ static void check_keys(const struct shard_node *server, const struct map *map)
          item = map_next_stored(map, 0, item->key, &room)) {
         if (!may_store(server, map, keys_slot(item->key))) {
             simulation_fail(&run->simulation, "ownership", "%s stores the foreign key %.*s",
-                            server->base.name, (int)item->key.size, (const char *)item->key.data);
+                            server->base.name, SLICE_ARGS(item->key));
         }
         if (!searchers_have_key(item->key)) {
             keys_observe(run, item);

@@ -32,8 +32,7 @@ static void fail(struct cluster_client *client, const char *property, const char
                  const struct redis_reply *reply)
 {
     simulation_fail(&client->run->simulation, property, "%s at %s: %c%.*s", what,
-                    client->link.moved, reply->kind, (int)reply->text.size,
-                    (const char *)reply->text.data);
+                    client->link.moved, reply->kind, SLICE_ARGS(reply->text));
 }
 
 /* ---- requests ---- */
@@ -227,11 +226,9 @@ static void take_redirection(struct cluster_client *client, const struct key_req
     }
     simulation_reached(&client->run->simulation, REACHED_SHARD_MOVED);
     if (client->group->shard == client->run->owners[request->slot] ||
-        group_at(client->run, slice_of(reply->text.data + size, reply->text.size - size)) ==
-            client->group ||
+        group_at(client->run, slice_after(reply->text, size)) == client->group ||
         !slice_has_prefix(reply->text, slice_of_string(start)) ||
-        !learn_address(client, request->slot,
-                       slice_of(reply->text.data + size, reply->text.size - size))) {
+        !learn_address(client, request->slot, slice_after(reply->text, size))) {
         fail(client, "redirection", "a wrong redirection", reply);
     }
 }
@@ -370,8 +367,7 @@ static size_t on_received(struct tcp_link *link, struct slice bytes)
     size_t used = 0;
     for (size_t i = 0; i < client->reply_count; i++) {
         size_t size = 0;
-        if (redis_reply_decode_whole(slice_of(bytes.data + used, bytes.size - used), &replies[i],
-                                     &size) != 0) {
+        if (redis_reply_decode_whole(slice_after(bytes, used), &replies[i], &size) != 0) {
             return 0;
         }
         used += size;

@@ -165,13 +165,13 @@ void keys_refused(struct sharded *run, const struct key_request *request, struct
 {
     struct operation_record *operation = operation_at(run->keys, request->number);
     SIMULATION_TRACE(&run->simulation, "clients", "operation %zu is refused: %.*s", request->number,
-                     (int)error.size, (const char *)error.data);
+                     SLICE_ARGS(error));
     run->simulation.result->answered++;
     operation->may_apply = false;
     if (operation->applied_size != 0) {
         simulation_fail(&run->simulation, "exactly-once",
                         "write %zu of %s is applied, but its client was told: %.*s",
-                        request->number, request->key, (int)error.size, (const char *)error.data);
+                        request->number, request->key, SLICE_ARGS(error));
     }
 }
 

@@ -49,7 +49,7 @@ static void take_message(struct subscriber *subscriber, struct slice text)
     uint64_t number = 0;
     if (!number_parse_digits(text, &number) || number >= messages->size / sizeof(struct message)) {
         simulation_fail(&run->simulation, "subscription", "nobody has published the message %.*s",
-                        (int)text.size, (const char *)text.data);
+                        SLICE_ARGS(text));
         return;
     }
     struct message *message = (struct message *)messages->data + number;
@@ -76,8 +76,7 @@ static size_t on_received(struct tcp_link *link, struct slice bytes)
     }
     struct redis_reply values[4]; /* the array, its kind, the channel, and a count or the message */
     size_t used = 0;
-    for (size_t size; (size = redis_replies_decode(slice_of(bytes.data + used, bytes.size - used),
-                                                   values, 4)) > 0;
+    for (size_t size; (size = redis_replies_decode(slice_after(bytes, used), values, 4)) > 0;
          used += size) {
         tcp_link_end_round(link);
         if (values[3].kind == '$') {

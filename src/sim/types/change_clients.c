@@ -143,10 +143,10 @@ static void check_copy(struct change_clients *clients, const struct map *map, ui
         copied += copy->revision != 0;
         if (copy->revision != (item == NULL ? 0 : item->facts.modify) ||
             !agrees_with_model(clients, copy, item, index)) {
-            simulation_fail(
-                clients->simulation, "changes",
-                "after entry %" PRIu64 " the stream gives %.*s the wrong revision %" PRIu64, index,
-                (int)copy->key.size, (const char *)copy->key.data, copy->revision);
+            simulation_fail(clients->simulation, "changes",
+                            "after entry %" PRIu64
+                            " the stream gives %.*s the wrong revision %" PRIu64,
+                            index, SLICE_ARGS(copy->key), copy->revision);
             return;
         }
     }
@@ -237,8 +237,7 @@ static void check_received(struct change_clients *clients, struct slice id, bool
     }
     if (at == clients->id_count || !is_id(id, clients->ids[at])) {
         simulation_fail(clients->simulation, "changes",
-                        "the consumer gets the change %.*s, which is out of order", (int)id.size,
-                        (const char *)id.data);
+                        "the consumer gets the change %.*s, which is out of order", SLICE_ARGS(id));
         return;
     }
     clients->read_count = at + 1;

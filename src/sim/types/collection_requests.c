@@ -284,7 +284,7 @@ static void end_with_error(struct collection_requests *requests, struct collecti
         }
     }
     simulation_fail(requests->simulation, "redis", "a client gets an unexpected error: %.*s",
-                    (int)error->text.size, (const char *)error->text.data);
+                    SLICE_ARGS(error->text));
 }
 
 /* The time of a wait is up. The server's clock may be a fifth too fast. */
@@ -359,7 +359,7 @@ size_t collection_request_check(struct collection_requests *requests,
     size_t used = 0;
     while (used < bytes.size && request->outcome == OUTCOME_OPEN &&
            !simulation_failed(requests->simulation)) {
-        const struct slice rest = slice_of(bytes.data + used, bytes.size - used);
+        const struct slice rest = slice_after(bytes, used);
         struct redis_reply reply;
         size_t size = 0;
         if (request->answered + 1 == request->reply_count) {
@@ -452,7 +452,7 @@ static uint64_t number_in_timeout(struct slice arguments)
         slice_has_prefix(timeout, slice_of_string("0e"))
             ? strlen("0e")
             : timeout.size - (timeout.size < NUMBER_DIGITS ? timeout.size : NUMBER_DIGITS);
-    return number_of(slice_of(timeout.data + prefix, timeout.size - prefix));
+    return number_of(slice_after(timeout, prefix));
 }
 
 /* Returns the number of the request that a call belongs to, or 0. */
@@ -462,7 +462,7 @@ static uint64_t request_of(const struct command *command)
     const struct slice key = reader_sized(&reader);
     const struct slice second = reader_sized(&reader);
     if (slice_has_prefix(second, slice_of_string(mark))) {
-        return number_of(slice_of(second.data + strlen(mark), second.size - strlen(mark)));
+        return number_of(slice_after(second, strlen(mark)));
     }
     if (command_has(command, ROW_BLOCKING)) {
         return number_in_timeout(command->arguments);

@@ -194,8 +194,7 @@ static size_t on_received(struct tcp_link *link, struct slice bytes)
         return bytes.size;
     }
     for (size_t i = 0; i < client->reply_count; i++, used += size) {
-        const int err =
-            redis_reply_decode_whole(slice_of(bytes.data + used, bytes.size - used), &last, &size);
+        const int err = redis_reply_decode_whole(slice_after(bytes, used), &last, &size);
         if (err == KV_ERR_INCOMPLETE) {
             return 0;
         }

@@ -171,8 +171,7 @@ static size_t on_received(struct tcp_link *link, struct slice bytes)
     size_t used = 0;
     for (size_t i = 0; i < client->reply_count; i++) {
         size_t size = 0;
-        const int err =
-            redis_reply_decode_whole(slice_of(bytes.data + used, bytes.size - used), &last, &size);
+        const int err = redis_reply_decode_whole(slice_after(bytes, used), &last, &size);
         if (err == KV_ERR_INCOMPLETE) {
             return 0;
         }
@@ -190,8 +189,7 @@ static size_t on_received(struct tcp_link *link, struct slice bytes)
     } else if (redis_reply_starts_with(&last, "UNKNOWN")) {
         take_new_job(client);
     } else {
-        SIMULATION_TRACE(link->simulation, "job client", "%.*s", (int)last.text.size,
-                         (const char *)last.text.data);
+        SIMULATION_TRACE(link->simulation, "job client", "%.*s", SLICE_ARGS(last.text));
     }
     end_step(client);
     return used;

@@ -59,10 +59,7 @@ bool backup_place_read_name(const char *name, struct placed_backup *ret_backup)
 
 char *backup_place_path(const struct backup_place *place, const char *name)
 {
-    const size_t size = strlen(place->name) + strlen(name) + 2;
-    char *path = memory_new(1, size);
-    (void)snprintf(path, size, "%s/%s", place->name, name);
-    return path;
+    return memory_format("%s/%s", place->name, name);
 }
 
 /* ---- life ---- */
@@ -80,11 +77,8 @@ static bool init_bucket(struct backup_place *place, const char *url)
         /* The URL may have keys by mistake, so the message does not repeat it. */
         return EXPLAINED(false, place->error, sizeof place->error, "%s", place->s3.error);
     }
-    struct buf identity = {0};
-    buf_print(&identity, "%s%s/%s", place->s3.settings.address, place->s3.settings.root,
-              place->s3.prefix);
-    buf_put_u8(&identity, 0);
-    place->identity = (char *)identity.data;
+    place->identity = memory_format("%s%s/%s", place->s3.settings.address, place->s3.settings.root,
+                                    place->s3.prefix);
     return true;
 }
 

@@ -21,10 +21,7 @@ enum {
 
 char *backup_set_shard_place(const char *place, size_t shard)
 {
-    struct buf path = {0};
-    buf_print(&path, "%s/shard-%zu", place, shard);
-    buf_put_u8(&path, 0);
-    return (char *)path.data;
+    return memory_format("%s/shard-%zu", place, shard);
 }
 
 char *backup_set_parse_shard_place(const char *word, uint64_t *ret_shard)

@@ -35,10 +35,7 @@ void blocking_snapshot_init(struct blocking_snapshot *reading, struct io *io, co
 void blocking_snapshot_init_in(struct blocking_snapshot *reading, struct io *io,
                                const char *directory, uint64_t index, uint64_t cluster_id)
 {
-    const struct file_name name = snapshot_name(index);
-    size_t size = strlen(directory) + sizeof name.text + 1;
-    char *path = memory_new(1, size);
-    (void)snprintf(path, size, "%s/%s", directory, name.text);
+    char *path = memory_format("%s/%s", directory, snapshot_name(index).text);
     blocking_snapshot_init(reading, io, path, cluster_id);
     reading->walk.index = index;
     reading->walk.is_backup = false;

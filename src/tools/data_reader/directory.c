@@ -201,8 +201,7 @@ static void note_unknown(struct inspection *inspection, const char *name)
 {
     struct buf shown = {0};
     escape_text(slice_of_string(name), &shown);
-    inspection_note(inspection, "%.*s: not a kvapp file; the server ignores it", (int)shown.size,
-                    (const char *)shown.data);
+    inspection_note(inspection, "%.*s: not a kvapp file; the server ignores it", SLICE_ARGS(shown));
     buf_done(&shown);
 }
 

@@ -52,7 +52,7 @@ static void select_from_batch(struct selection *selection, const struct batch *b
         if (entry.index >= selection->from && entry.index <= selection->to && entry.index < end) {
             selection->left = selection->each(selection->context, &entry) ? selection->left - 1 : 0;
         }
-        entries = slice_of(entries.data + size, entries.size - size);
+        entries = slice_after(entries, size);
     }
 }
 

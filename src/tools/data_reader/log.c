@@ -231,7 +231,7 @@ static uint64_t first_wrong(const struct log_walk *log)
     size_t size;
     uint64_t index = log->batch.first_index;
     while (left.size > 0 && entry_decode(left, &entry, &size) == 0 && entry.index == index) {
-        left = slice_of(left.data + size, left.size - size);
+        left = slice_after(left, size);
         index++;
     }
     /* All entries may be undamaged, but belong to another write than the header. */

@@ -207,8 +207,7 @@ struct write_origin logged_write_origin(const struct logged_write *write, uint64
         is_etcd ? internal_call_of(write->command).caller : slice_of(NULL, 0);
     const struct slice origin = entry_origin(write->entry->kind, write->entry->payload);
     if (caller.size > STAMP_SIZE) {
-        return (struct write_origin){
-            .user = slice_of(caller.data + STAMP_SIZE, caller.size - STAMP_SIZE)};
+        return (struct write_origin){.user = slice_after(caller, STAMP_SIZE)};
     }
     if (origin.size == 0 && level < LEVEL_ORIGINS) {
         return (struct write_origin){.user = origin_unknown_user(),

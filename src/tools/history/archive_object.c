@@ -301,7 +301,7 @@ static int visit_chunk(struct pass *pass)
     int err = 0;
     for (size_t at = 0, size = 0; err == 0 && at < pass->raw.size; at += size) {
         struct entry entry;
-        if (entry_decode(slice_of(pass->raw.data + at, pass->raw.size - at), &entry, &size) != 0 ||
+        if (entry_decode(slice_after(buf_slice(&pass->raw), at), &entry, &size) != 0 ||
             entry.index != pass->last.index + 1 || entry.index > pass->reader->header.last.index) {
             return KV_ERR_DAMAGED;
         }

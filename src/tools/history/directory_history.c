@@ -36,11 +36,9 @@ static bool load(struct history *history, const struct history_base *base,
         buf_append_slice(&ret_state->membership, buf_slice(&inspection->dir.initial_members));
         return true;
     }
-    struct buf path = {0};
-    buf_print(&path, "%s/%s", inspection->path, base->name);
-    buf_put_u8(&path, 0);
-    const bool is_loaded = history_load_file(history, (const char *)path.data, ret_state);
-    buf_done(&path);
+    char *path = memory_format("%s/%s", inspection->path, base->name);
+    const bool is_loaded = history_load_file(history, path, ret_state);
+    free(path);
     return is_loaded;
 }
 

@@ -43,8 +43,7 @@ static bool apply(struct moment *moment, const struct entry *entry, bool is_void
     }
     state->term = entry->term;
     if (entry->kind == ENTRY_MEMBERSHIP) {
-        buf_clear(&state->membership);
-        buf_append_slice(&state->membership, entry->payload);
+        buf_set(&state->membership, entry->payload);
     }
     if (!kv_is_in_series(state->kv)) {
         moment->whole_index = entry->index;

@@ -64,7 +64,7 @@ static uint64_t hash_string(struct slice string)
         return mix(RDB_KIND_STRING, string);
     }
     return mix(mix(RDB_KIND_STRING, slice_of(string.data, COUNTER_CACHE_AT)),
-               slice_of(string.data + COUNTER_HEADER_SIZE, string.size - COUNTER_HEADER_SIZE));
+               slice_after(string, COUNTER_HEADER_SIZE));
 }
 
 static uint64_t hash_element(struct hashing *hashing, const struct slice *strings, size_t count)

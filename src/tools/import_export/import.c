@@ -163,8 +163,7 @@ static void print_key(const struct rdb_key *key)
     struct buf name = {0};
     const struct slice begin = slice_of(key->name.data, least(key->name.size, 200));
     escape_text(begin, &name);
-    (void)fprintf(stderr, "\"%.*s\"%s", (int)name.size, (const char *)name.data,
-                  begin.size < key->name.size ? "..." : "");
+    (void)fprintf(stderr, "\"%.*s\"%s", SLICE_ARGS(name), begin.size < key->name.size ? "..." : "");
     if (key->database != 0) {
         (void)fprintf(stderr, " in database %u", key->database);
     }
@@ -502,11 +501,10 @@ int import_main(const struct options *options)
         return tool_error("import", EXIT_USAGE, "%s", connection.reason);
     }
     const char *skipped = options_string(options, OPTION_SKIP);
-    struct buf accepted = {0};
-    buf_print(&accepted, "%s,%s", skipped == NULL ? "" : skipped,
-              options_number(options, OPTION_SKIP_MODULES) != 0 ? "type:*" : "");
-    buf_put_u8(&accepted, '\0');
-    import.losses.accepted = (const char *)accepted.data;
+    char *accepted =
+        memory_format("%s,%s", skipped == NULL ? "" : skipped,
+                      options_number(options, OPTION_SKIP_MODULES) != 0 ? "type:*" : "");
+    import.losses.accepted = accepted;
     char *path = option_path((const char *)options->arguments[0].data);
     int exit_status = open_file(&import, path);
     if (exit_status == EXIT_DONE) {
@@ -526,7 +524,7 @@ int import_main(const struct options *options)
         import_keys_done(&import.keys);
     }
     losses_done(&import.losses);
-    buf_done(&accepted);
+    free(accepted);
     free(path);
     interrupt_release();
     return exit_status;

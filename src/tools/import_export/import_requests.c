@@ -48,8 +48,7 @@ enum import_result import_result_of(struct import_keys *keys, const struct kvapp
     } else if (slice_equal(value.bytes, slice_of_string(load_busy_error))) {
         return IMPORT_EXISTS;
     } else {
-        (void)snprintf(keys->refusal, sizeof keys->refusal, "%.*s", (int)value.bytes.size,
-                       (const char *)value.bytes.data);
+        (void)snprintf(keys->refusal, sizeof keys->refusal, "%.*s", SLICE_ARGS(value.bytes));
         return IMPORT_REFUSED;
     }
     return IMPORT_FAILED;

@@ -33,7 +33,7 @@ static void print_initial_members(const struct inspection *inspection)
     }
     struct buf line = {0};
     membership_describe(buf_slice(&inspection->dir.initial_members), &line);
-    printf("  founders  %.*s\n", (int)line.size, (const char *)line.data);
+    printf("  founders  %.*s\n", SLICE_ARGS(line));
     buf_done(&line);
 }
 
@@ -130,8 +130,7 @@ static void print_snapshot_members(const struct inspection *inspection)
         if (snapshot->walk.membership.size > 0) {
             buf_clear(&line);
             membership_describe(buf_slice(&snapshot->walk.membership), &line);
-            printf("  at %" PRIu64 ": members %.*s\n", snapshot->index, (int)line.size,
-                   (const char *)line.data);
+            printf("  at %" PRIu64 ": members %.*s\n", snapshot->index, SLICE_ARGS(line));
         }
     }
     buf_done(&line);

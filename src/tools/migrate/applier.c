@@ -333,7 +333,7 @@ static struct response cause_of(struct response reply)
 {
     const struct slice prefix = slice_of_string("EXECABORT Transaction discarded because of: ");
     if (slice_has_prefix(reply.text, prefix)) {
-        reply.text = slice_of(reply.text.data + prefix.size, reply.text.size - prefix.size);
+        reply.text = slice_after(reply.text, prefix.size);
     }
     return reply;
 }

@@ -98,7 +98,7 @@ static void print_members(const struct recover_candidate *candidate)
     struct buf line = {0};
     membership_encode(&candidate->membership, &encoded);
     membership_describe(buf_slice(&encoded), &line);
-    printf("  members    %.*s, as of ", (int)line.size, (const char *)line.data);
+    printf("  members    %.*s, as of ", SLICE_ARGS(line));
     if (candidate->membership_index == 0) {
         printf("the cluster's creation\n");
     } else {

@@ -117,10 +117,9 @@ bool key_cursor_next(struct key_cursor *cursor, const struct affected_keys *keys
     if (!elements_next(&keys->notes, &cursor->place, &element)) {
         return false;
     }
-    buf_clear(&cursor->position);
-    buf_append_slice(&cursor->position, element.key);
-    *ret_key = (struct key_name){cursor->position.data[0],
-                                 slice_of(cursor->position.data + 1, cursor->position.size - 1)};
+    buf_set(&cursor->position, element.key);
+    *ret_key =
+        (struct key_name){cursor->position.data[0], slice_after(buf_slice(&cursor->position), 1)};
     memcpy(ret_note, element.value.data, sizeof *ret_note);
     return true;
 }

@@ -56,7 +56,7 @@ static bool on_entries(struct log_fetch *fetch, struct slice entries, const stru
         size_t size;
         CHECK(entry_decode(entries, &entry, &size) == 0);
         continues = visitor->on_entry(visitor, &entry, false);
-        entries = slice_of(entries.data + size, entries.size - size);
+        entries = slice_after(entries, size);
     }
     return continues;
 }

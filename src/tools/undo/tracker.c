@@ -325,8 +325,7 @@ static void add_later(struct tracker *tracker, struct later_write *write, struct
     if (note.state == KEY_CONFLICT && write->command->operation == OPERATION_ADD &&
         !write->has_failed && find(tracker, tracker->after, key, &room) != NULL) {
         note.is_counter = true;
-        buf_clear(&tracker->reissued);
-        buf_append_slice(&tracker->reissued, room.value);
+        buf_set(&tracker->reissued, room.value);
     }
     affected_keys_put(&tracker->keys, key, &note);
 }

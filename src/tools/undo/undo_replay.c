@@ -47,7 +47,7 @@ static bool on_entries(struct log_fetch *fetch, struct slice entries, const stru
         size_t size;
         CHECK(entry_decode(entries, &entry, &size) == 0);
         CHECK(apply(&replay->log.moment, &entry, entry_command(entry.kind, entry.payload)));
-        entries = slice_of(entries.data + size, entries.size - size);
+        entries = slice_after(entries, size);
     }
     return fetch->voided_index == 0;
 }

@@ -152,7 +152,7 @@ static bool take_lines(struct replay *replay)
         const struct slice text = slice_of(line, (size_t)(end - line));
         taken += text.size + 1;
         if (text.size > 0 && text.data[0] == '=') {
-            (void)number_parse_digits(slice_of(text.data + 1, text.size - 1), &replay->now_us);
+            (void)number_parse_digits(slice_after(text, 1), &replay->now_us);
             is_complete = true;
         } else {
             add_event(replay, text);

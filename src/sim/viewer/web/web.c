@@ -138,14 +138,14 @@ static size_t split(struct slice path, struct slice words[WORDS_MAX])
 {
     size_t count = 0;
     while (path.size > 0 && path.data[0] == '/') {
-        path = slice_of(path.data + 1, path.size - 1);
+        path = slice_after(path, 1);
         const uint8_t *end = memchr(path.data, '/', path.size);
         const size_t size = end == NULL ? path.size : (size_t)(end - path.data);
         if (count == WORDS_MAX) {
             return 0;
         }
         words[count++] = slice_of(path.data, size);
-        path = slice_of(path.data + size, path.size - size);
+        path = slice_after(path, size);
     }
     return count;
 }

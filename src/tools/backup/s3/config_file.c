@@ -1,10 +1,5 @@
 #include "tools/backup/s3/config_file.h"
 
-static struct slice after(struct slice text, size_t size)
-{
-    return slice_of(text.data + size, text.size - size);
-}
-
 /* Returns the position of the first of these bytes, or the size of the text. */
 static size_t find(struct slice text, const char *bytes)
 {
@@ -22,7 +17,7 @@ static bool skip_word(struct slice *text, const char *word)
     if (size == text->size || !slice_is_word(slice_of(text->data, size), word)) {
         return false;
     }
-    *text = s3_config_trimmed(after(*text, size));
+    *text = s3_config_trimmed(slice_after(*text, size));
     return true;
 }
 
@@ -57,7 +52,7 @@ static struct slice next_line(struct slice *text, size_t *ret_indent)
     while (text->size > 0) {
         const struct slice raw = slice_of(text->data, find(*text, "\r\n"));
         const struct slice line = s3_config_trimmed(raw);
-        *text = after(*text, raw.size + (raw.size < text->size ? 1 : 0));
+        *text = slice_after(*text, raw.size + (raw.size < text->size ? 1 : 0));
         if (line.size > 0 && line.data[0] != '#' && line.data[0] != ';') {
             *ret_indent = (size_t)(line.data - raw.data);
             return line;
@@ -96,7 +91,7 @@ bool s3_config_file_next(struct s3_config_file *file)
         }
         entry->block.size = indent > file->block_indent ? entry->block.size : 0;
         entry->name = s3_config_trimmed(slice_of(line.data, delimiter));
-        entry->value = s3_config_trimmed(after(line, delimiter + 1));
+        entry->value = s3_config_trimmed(slice_after(line, delimiter + 1));
         if (entry->value.size > 0) {
             if (entry->block.size == 0 &&
                 (!file->is_lenient || slice_is_word(entry->name, "credential_process"))) {
@@ -116,7 +111,7 @@ size_t s3_config_join_lines(struct slice value, bool uncomments, struct buf *out
 {
     /* The first line is no comment, even if it begins with #. */
     struct slice line = slice_of(value.data, find(value, "\r\n"));
-    value = after(value, line.size);
+    value = slice_after(value, line.size);
     size_t count = 0;
     for (size_t indent; line.size > 0; line = next_line(&value, &indent)) {
         buf_print(out, "%s", count++ == 0 ? "" : " ");
@@ -130,7 +125,7 @@ size_t s3_config_join_lines(struct slice value, bool uncomments, struct buf *out
 struct slice s3_config_trimmed(struct slice text)
 {
     while (text.size > 0 && text.data[0] <= ' ') {
-        text = after(text, 1);
+        text = slice_after(text, 1);
     }
     while (text.size > 0 && text.data[text.size - 1] <= ' ') {
         text.size--;

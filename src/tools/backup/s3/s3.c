@@ -82,11 +82,8 @@ void s3_done(struct s3 *s3)
 /* Returns the key of a name; the caller frees it. */
 static char *key_of(const struct s3 *s3, const char *name)
 {
-    struct buf key = {0};
-    buf_print(&key, "%s%s%s", s3->prefix, s3->prefix[0] == '\0' || name[0] == '\0' ? "" : "/",
-              name);
-    buf_put_u8(&key, 0);
-    return (char *)key.data;
+    return memory_format("%s%s%s", s3->prefix, s3->prefix[0] == '\0' || name[0] == '\0' ? "" : "/",
+                         name);
 }
 
 /* Makes a request for the object with this name. `answer` may be NULL. */

@@ -76,8 +76,7 @@ static void mix(struct buf *key, struct slice text)
     const uint8_t *result =
         HMAC(EVP_sha256(), key->data, (int)key->size, text.data, text.size, mixed, NULL);
     CHECK(result != NULL);
-    buf_clear(key);
-    buf_append(key, mixed, sizeof mixed);
+    buf_set(key, slice_of(mixed, sizeof mixed));
 }
 
 /* Appends the value of Authorization. */

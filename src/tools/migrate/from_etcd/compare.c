@@ -182,8 +182,7 @@ static bool read_page(struct copy_scan *scan, struct etcd_follower *follower)
                                              : "",
             SHOWN(reply.text));
     }
-    buf_clear(&scan->page);
-    buf_append_slice(&scan->page, reply.text);
+    buf_set(&scan->page, reply.text);
     scan->rest = reply;
     scan->rest.text = buf_slice(&scan->page);
     scan->cursor = response_next(&scan->rest).text;

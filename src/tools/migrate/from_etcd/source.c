@@ -102,8 +102,7 @@ static bool call_once(struct etcd_source *source, const char *method, struct sli
     if (!check(source, &source->calls, grpc_call(&source->calls, method, message))) {
         return false;
     }
-    buf_clear(&source->response);
-    buf_append_slice(&source->response, source->calls.response);
+    buf_set(&source->response, source->calls.response);
     return true;
 }
 
@@ -214,8 +213,7 @@ bool etcd_source_find_compacted(struct etcd_source *source, int64_t *oldest, int
 static void choose_end(struct etcd_scan *scan)
 {
     struct buf *end = &scan->end;
-    buf_clear(end);
-    buf_append(end, scan->start.data, least(scan->depth, scan->start.size));
+    buf_set(end, slice_of(scan->start.data, least(scan->depth, scan->start.size)));
     while (end->size > 0 && end->data[end->size - 1] == UINT8_MAX) {
         end->size--;
     }
@@ -233,8 +231,7 @@ static void advance_range(struct etcd_scan *scan)
         buf_put_u8(&scan->start, 0);
         scan->depth += protobuf_number(page, PAGE_COUNT) > RANGE_KEYS_MAX;
     } else {
-        buf_clear(&scan->start);
-        buf_append_slice(&scan->start, buf_slice(&scan->end));
+        buf_set(&scan->start, buf_slice(&scan->end));
         scan->depth = scan->end.size - 1;
     }
     choose_end(scan);
@@ -276,8 +273,7 @@ bool etcd_source_scan(struct etcd_source *source, struct etcd_scan *scan,
             return false;
         }
     }
-    buf_clear(&scan->start);
-    buf_append_slice(&scan->start, protobuf_bytes(*ret_key_value, KV_KEY));
+    buf_set(&scan->start, protobuf_bytes(*ret_key_value, KV_KEY));
     return true;
 }
 

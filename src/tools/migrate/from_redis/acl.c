@@ -59,7 +59,7 @@ void user_table_add_map(struct user_table *table, struct response map, const cha
         const struct slice name = response_next(&map).text;
         const struct slice text = response_next(&map).text;
         if (name.size > skipped && slice_has_prefix(name, slice_of_string(prefix))) {
-            user_table_add(table, slice_of(name.data + skipped, name.size - skipped), text);
+            user_table_add(table, slice_after(name, skipped), text);
         }
     }
 }

@@ -222,8 +222,7 @@ static void start_spooling(struct feed *feed)
     channel->on_bytes = on_bytes;
     feed->asked_us = 0;
     if (channel->taken < channel->in.size) {
-        on_bytes(channel,
-                 slice_of(channel->in.data + channel->taken, channel->in.size - channel->taken));
+        on_bytes(channel, slice_after(buf_slice(&channel->in), channel->taken));
     }
     send_ack(feed);
 }
@@ -251,7 +250,7 @@ static enum feed_start begin_copy(struct feed *feed, struct position start)
     if (slice_has_prefix(line, marked) && line.size == marked.size + FEED_MARK_SIZE) {
         memcpy(feed->mark, line.data + marked.size, FEED_MARK_SIZE);
     } else if (line.size == 0 || line.data[0] != '$' ||
-               !number_parse_digits(slice_of(line.data + 1, line.size - 1), &size)) {
+               !number_parse_digits(slice_after(line, 1), &size)) {
         return refuse_line(feed, line);
     }
     empty_spool(feed);

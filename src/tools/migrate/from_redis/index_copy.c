@@ -5,7 +5,7 @@
 /* Redis 8 replicates internal commands, whose names begin with an underscore. */
 static struct slice public_name(struct slice name)
 {
-    return name.size > 0 && name.data[0] == '_' ? slice_of(name.data + 1, name.size - 1) : name;
+    return name.size > 0 && name.data[0] == '_' ? slice_after(name, 1) : name;
 }
 
 bool index_copy_takes(struct slice name)

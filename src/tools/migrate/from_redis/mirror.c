@@ -125,8 +125,7 @@ static bool copy_key(struct mirror *mirror, const struct changed_key *key)
     if (!read_success(mirror, &selected) || !read_success(mirror, &reply)) {
         return false;
     }
-    buf_clear(&mirror->value);
-    buf_append_slice(&mirror->value, reply.text);
+    buf_set(&mirror->value, reply.text);
     if (!channel_read(&mirror->dumps, &expiry) || !read_success(mirror, &reply)) {
         return false;
     }
@@ -328,8 +327,7 @@ static bool apply_events(struct mirror *mirror)
     if (applier->lag > UNREAD_SIZE_MAX) {
         return applier_fail(applier, "the source changes faster than --scan can copy");
     }
-    buf_clear(&mirror->unread);
-    buf_append(&mirror->unread, events->in.data + begin, events->taken - begin);
+    buf_set(&mirror->unread, slice_of(events->in.data + begin, events->taken - begin));
     memcpy(token, mirror->token, sizeof token);
     for (struct slice rest = buf_slice(&mirror->unread); response_decode(&rest, &event) == 0;) {
         refreshes = read_event(mirror, event, token) || refreshes;

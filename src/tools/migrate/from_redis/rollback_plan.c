@@ -295,7 +295,7 @@ static const struct value_kind *module_of_rule(struct slice rule)
 {
     char group[32] = "";
     if (rule.size > 2 && rule.data[1] == '@' && (rule.data[0] == '+' || rule.data[0] == '-')) {
-        text_copy(group, sizeof group, slice_of(rule.data + 2, rule.size - 2));
+        text_copy(group, sizeof group, slice_after(rule, 2));
     }
     for (char *at = group; *at != '\0'; at++) {
         *at = (char)tolower((unsigned char)*at);

@@ -51,8 +51,7 @@ static bool scan_database(struct scan *scan, struct slice skipped, struct buf *p
         if (!continues) {
             break;
         }
-        buf_clear(&cursor);
-        buf_append_slice(&cursor, response_next(&reply).text);
+        buf_set(&cursor, response_next(&reply).text);
         buf_put_u8(&cursor, 0);
         const struct response keys = copy_page(response_next(&reply), skipped, page);
         continues = keys.text.size == 0 || scan->on_page(scan, keys);

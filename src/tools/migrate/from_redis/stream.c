@@ -251,9 +251,7 @@ static struct slice index_record_in(struct slice name, struct response arguments
     const struct slice prefix = slice_of_string(INDEX_RECORD_NAME);
     const struct slice text =
         slice_is_word(name, "ping") ? response_next(&arguments).text : slice_of(NULL, 0);
-    return slice_has_prefix(text, prefix)
-               ? slice_of(text.data + prefix.size, text.size - prefix.size)
-               : slice_of(NULL, 0);
+    return slice_has_prefix(text, prefix) ? slice_after(text, prefix.size) : slice_of(NULL, 0);
 }
 
 static bool changes_index(struct slice name, struct response arguments)

@@ -1,8 +1,10 @@
 #include "tools/migrate/from_redis/user_records.h"
 
 #include "base/hash.h"
+#include "base/memory.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 #define USER_PREFIX "user:"
 #define RECORD_COMPLETE "complete"
@@ -54,15 +56,13 @@ bool user_records_write(const struct user_records *records, const char *name,
                         const struct user_record *record)
 {
     char value[3 * DIGEST_SIZE] = "";
-    struct buf key = {0};
     if (record->origin != ORIGIN_UNKNOWN) {
         (void)snprintf(value, sizeof value, "%s %s%s", record->in_cluster, record->at_source,
                        suffixes[record->origin]);
     }
-    buf_print(&key, USER_PREFIX "%s", name);
-    buf_put_u8(&key, 0);
-    const bool is_written = write_text(records, (const char *)key.data, value);
-    buf_done(&key);
+    char *key = memory_format(USER_PREFIX "%s", name);
+    const bool is_written = write_text(records, key, value);
+    free(key);
     return is_written;
 }
 

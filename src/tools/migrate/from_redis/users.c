@@ -166,7 +166,7 @@ static bool has_passwords(const struct known_user *user, struct slice rules)
     while (rules.size > 0) {
         const struct slice rule = acl_next_rule(&rules);
         if (slice_has_prefix(rule, slice_of_string("#")) &&
-            !text_contains(user->reply.text, slice_of(rule.data + 1, rule.size - 1))) {
+            !text_contains(user->reply.text, slice_after(rule, 1))) {
             return false;
         }
     }
