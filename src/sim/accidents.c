@@ -532,8 +532,6 @@ void accidents_simulate(const struct simulation_options *options,
         sim_image_free(machine->below);
         sim_image_free(machine->copy);
     }
-    sim_world_cancel(simulation->world, &run->tick);
-    sim_world_cancel(simulation->world, &run->accident);
-    sim_world_free(simulation->world);
+    simulation_free_world(simulation);
     free(run);
 }

@@ -513,7 +513,7 @@ static void make_server(struct cluster *cluster, size_t number)
 
 struct cluster *cluster_new(struct simulation *simulation)
 {
-    struct cluster *cluster = memory_new(1, sizeof *cluster);
+    struct cluster *cluster = arena_new(&simulation->arena, 1, sizeof *cluster);
     cluster->simulation = simulation;
     draw_settings(cluster);
     if (simulation->options->has_pressure) {
@@ -538,7 +538,8 @@ struct server *cluster_enlist(struct cluster *cluster)
 
 struct raft_membership *cluster_initial(const struct cluster *cluster)
 {
-    struct raft_membership *membership = memory_new(1, sizeof *membership);
+    struct raft_membership *membership =
+        arena_new(&cluster->simulation->arena, 1, sizeof *membership);
     membership->count = cluster->first_count;
     for (size_t i = 0; i < cluster->first_count; i++) {
         struct raft_member *member = &membership->members[i];
@@ -561,7 +562,6 @@ void cluster_begin(struct cluster *cluster)
 
 void cluster_free(struct cluster *cluster)
 {
-    sim_world_cancel(cluster->simulation->world, &cluster->look);
     for (size_t i = 0; i < SERVERS_MAX; i++) {
         struct server *server = &cluster->servers[i];
         sim_server_done(server);
@@ -569,5 +569,4 @@ void cluster_free(struct cluster *cluster)
         view_done(&server->view);
         view_done(&server->before_wipe);
     }
-    free(cluster);
 }

@@ -5,6 +5,7 @@
 #ifndef SIM_RUN_H
 #define SIM_RUN_H
 
+#include "base/arena.h"
 #include "base/prng.h"
 #include "sim/sim.h"
 
@@ -25,6 +26,7 @@ struct workload;
 struct simulation {
     const struct simulation_options *options;
     struct simulation_result *result;
+    struct arena arena; /* for what lasts as long as the run */
     struct prng chance; /* the random numbers of the run */
     struct sim_world *world;
     struct cluster *cluster;
@@ -62,6 +64,10 @@ static inline void simulation_reached(struct simulation *simulation, enum reache
  * time and the injected faults in its result, before it frees its processes. */
 void simulation_create_world(struct simulation *simulation);
 void simulation_record_result(struct simulation *simulation);
+
+/* Frees the world and the arena. No event runs after the result is recorded, so the parts in the
+ * arena need not cancel theirs. */
+void simulation_free_world(struct simulation *simulation);
 
 /* Runs a turn of a process that uses the client library. */
 void simulation_run_client(struct kvapp_client *client, struct sim_host *host);

@@ -137,7 +137,6 @@ void sim_server_init(struct server *server, struct simulation *simulation, const
 
 void sim_server_done(struct server *server)
 {
-    sim_world_cancel(server->simulation->world, &server->supervisor);
     if (server->node != NULL) {
         sim_host_crash(server->host, SIM_CRASH_KILL);
         sim_server_free_process(server);

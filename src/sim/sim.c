@@ -121,6 +121,12 @@ void simulation_record_result(struct simulation *simulation)
            sizeof result->injected);
 }
 
+void simulation_free_world(struct simulation *simulation)
+{
+    sim_world_free(simulation->world);
+    arena_done(&simulation->arena);
+}
+
 void simulation_run_client(struct kvapp_client *client, struct sim_host *host)
 {
     (void)kvapp_client_run(client, 0);
@@ -203,9 +209,7 @@ void simulation_end(struct simulation *simulation)
         result->faults |= 1u << FAULT_CRASH;
     }
     result->reached[REACHED_THREAD_OVERTAKEN] = result->injected[SIM_FAULT_THREAD_OVERTAKEN];
-    service_free(simulation->service);
     simulation->service = NULL; /* Clients report the requests that they give up. */
-    memory_faults_free(simulation->memory);
     faults_free(simulation->faults);
     archive_client_free(simulation->archiver);
     operator_free(simulation->operators);
@@ -213,10 +217,8 @@ void simulation_end(struct simulation *simulation)
     workload_free(simulation->workload);
     cluster_free(simulation->cluster);
     reference_log_free(simulation->reference_log);
-    crash_faults_free(simulation->crashes);
     ceiling_free(simulation->ceiling);
-    clocks_free(simulation->clocks);
-    sim_world_free(simulation->world);
+    simulation_free_world(simulation);
 }
 
 void simulation_run(const struct simulation_options *options, struct simulation_result *ret_result)

@@ -302,7 +302,7 @@ struct archive_client *archive_client_new(struct simulation *simulation)
     if (options->calm || options->has_pressure || options->seed % SEEDS_PERIOD >= SEEDS_ARCHIVED) {
         return NULL;
     }
-    struct archive_client *archiver = memory_new(1, sizeof *archiver);
+    struct archive_client *archiver = arena_new(&simulation->arena, 1, sizeof *archiver);
     archiver->simulation = simulation;
     prng_init(&archiver->chance, options->seed ^ UINT64_C(0x61726368697665));
     archiver->host = sim_host_new(simulation->world, "10.0.26.1");
@@ -331,11 +331,9 @@ void archive_client_free(struct archive_client *archiver)
     if (archiver == NULL) {
         return;
     }
-    sim_world_cancel(archiver->simulation->world, &archiver->next_round);
     sim_host_crash(archiver->host, SIM_CRASH_KILL);
     interrupt(archiver);
     io_free(archiver->io);
     fiber_free(archiver->fiber);
     memory_archive_free(archiver->archive);
-    free(archiver);
 }

@@ -19,7 +19,7 @@
 
 struct reference_log *reference_log_new(struct simulation *simulation)
 {
-    struct reference_log *log = memory_new(1, sizeof *log);
+    struct reference_log *log = arena_new(&simulation->arena, 1, sizeof *log);
     log->simulation = simulation;
     log->committed_capacity = 1024;
     log->committed = memory_new(log->committed_capacity, sizeof *log->committed);
@@ -33,22 +33,11 @@ struct reference_log *reference_log_new(struct simulation *simulation)
 
 void reference_log_free(struct reference_log *log)
 {
-    for (uint64_t i = 0; i < log->seen_count; i++) {
-        struct record *record = log->seen[i];
-        while (record != NULL) {
-            struct record *other = record->other;
-            free(record->membership);
-            free(record);
-            record = other;
-        }
-    }
-    free(log->initial.membership);
     free(log->seen);
     free(log->committed);
     free(log->leaders);
     kv_free(log->reference);
     model_free(log->model);
-    free(log);
 }
 
 bool reference_log_has_committed(const struct reference_log *log, const struct record *record)
@@ -70,14 +59,14 @@ const struct record *reference_log_find(const struct reference_log *log, uint64_
 static struct record *add_record(struct reference_log *log, const struct entry *entry,
                                  struct slice encoded)
 {
-    struct record *record = memory_new(1, sizeof *record + encoded.size);
+    struct record *record = arena_new(&log->simulation->arena, 1, sizeof *record + encoded.size);
     memcpy(record + 1, encoded.data, encoded.size);
     record->index = entry->index;
     record->term = entry->term;
     record->checksum = get_u64(encoded.data);
     record->encoded = slice_of(record + 1, encoded.size);
     if (entry->kind == ENTRY_MEMBERSHIP) {
-        record->membership = memory_new(1, sizeof *record->membership);
+        record->membership = arena_new(&log->simulation->arena, 1, sizeof *record->membership);
         CHECK(membership_decode(entry->payload, record->membership) == 0);
     }
     while (entry->index >= log->seen_count) {

@@ -312,12 +312,7 @@ struct service *service_new(struct simulation *simulation)
     if (options->watcher != NULL || options->has_pressure || options->beyond) {
         return NULL;
     }
-    struct service *service = memory_new(1, sizeof *service);
+    struct service *service = arena_new(&simulation->arena, 1, sizeof *service);
     service->simulation = simulation;
     return service;
-}
-
-void service_free(struct service *service)
-{
-    free(service);
 }

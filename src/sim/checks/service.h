@@ -16,7 +16,6 @@ struct server;
 
 /* Returns NULL for runs that these checks do not cover. The other functions accept that. */
 struct service *service_new(struct simulation *simulation);
-void service_free(struct service *service);
 
 /* Called after each turn of any process. */
 void service_after_turn(struct service *service);

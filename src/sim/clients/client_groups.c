@@ -46,7 +46,8 @@ static void begin(struct client_group *group)
 
 struct client_group *clients_new(struct simulation *simulation)
 {
-    struct client_group *groups = memory_new(simulated_features.row_count + 1, sizeof *groups);
+    struct client_group *groups =
+        arena_new(&simulation->arena, simulated_features.row_count + 1, sizeof *groups);
     for (size_t i = 0; i < simulated_features.row_count; i++) {
         const struct kind_row *row = &simulated_features.rows[i];
         groups[i] = (struct client_group){.simulation = simulation, .row = row, .kind = row->kind};
@@ -61,7 +62,7 @@ void clients_create(struct simulation *simulation, enum client_stage stage)
         if (group->row->stage != stage || !is_drawn(simulation, group->row)) {
             continue;
         }
-        group->state = memory_new(1, group->kind->size);
+        group->state = arena_new(&simulation->arena, 1, group->kind->size);
         group->links = workload->links + workload->link_count;
         group->kind->init(group);
         if (group->row->is_mortal) {
@@ -98,9 +99,7 @@ void clients_free(struct simulation *simulation)
         if (group->kind->done != NULL) {
             group->kind->done(group->state);
         }
-        free(group->state);
     }
-    free(simulation->clients);
 }
 
 const struct client_group *clients_with(const struct simulation *simulation, unsigned traits)

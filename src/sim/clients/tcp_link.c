@@ -335,8 +335,6 @@ void tcp_link_init_alone(struct tcp_link *link, struct simulation *simulation, c
 void tcp_link_done(struct tcp_link *link)
 {
     CHECK(link->state == LINK_DOWN);
-    sim_world_cancel(link->simulation->world, &link->next);
-    sim_world_cancel(link->simulation->world, &link->timeout);
     buf_done(&link->in);
     buf_done(&link->out);
     buf_done(&link->on_way);

@@ -171,7 +171,7 @@ static void on_reply(void *context, const struct kvapp_reply *reply)
     note->count = reply->count;
     note->more = reply->more;
     note->age_ms = reply->age_ms;
-    note->data = workload_copy(slice_of(reply->data, reply->size));
+    note->data = arena_copy(&workload->simulation->arena, slice_of(reply->data, reply->size));
     workload_end(workload, note, outcome_of(note), reply->status);
     bool unchanged = note->operation == OPERATION_EXPIRE && note->count == 0;
     if (note->outcome == OUTCOME_OK && note->range_end == 0 && note->reads != KVAPP_READS_STALE &&
@@ -415,7 +415,7 @@ void workload_probe(struct workload *workload)
 static struct actor *make_actor(struct workload *workload, size_t number)
 {
     struct simulation *simulation = workload->simulation;
-    struct actor *actor = memory_new(1, sizeof *actor);
+    struct actor *actor = arena_new(&simulation->arena, 1, sizeof *actor);
     actor->workload = workload;
     actor->number = number;
     char address[24];
@@ -433,7 +433,7 @@ static struct actor *make_actor(struct workload *workload, size_t number)
 
 struct workload *workload_new(struct simulation *simulation)
 {
-    struct workload *workload = memory_new(1, sizeof *workload);
+    struct workload *workload = arena_new(&simulation->arena, 1, sizeof *workload);
     workload->simulation = simulation;
     workload->mortal_count = workload->actor_count = simulation_draw(simulation, 2, ACTORS_MAX);
     workload->key_count = simulation_draw(simulation, 4, KEYS_MAX);
@@ -478,26 +478,14 @@ void workload_begin(struct workload *workload)
 
 void workload_free(struct workload *workload)
 {
-    if (workload == NULL) {
-        return;
-    }
-    sim_world_cancel(workload->simulation->world, &workload->flooded);
     for (size_t i = 0; i < workload->actor_count; i++) {
         struct actor *actor = workload->actors[i];
-        sim_world_cancel(workload->simulation->world, &actor->next);
         if (actor->client != NULL) {
             die(actor);
         }
         for (size_t n = 0; n < WINDOW_MAX; n++) {
             buf_done(&actor->slots[n].value);
         }
-        free(actor);
-    }
-    for (uint64_t i = 0; i < workload->note_count; i++) {
-        free((void *)(uintptr_t)workload->notes[i]->data.data);
-        free((void *)(uintptr_t)workload->notes[i]->result.data.data);
-        free(workload->notes[i]);
     }
     free(workload->notes);
-    free(workload);
 }

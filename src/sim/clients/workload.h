@@ -137,9 +137,6 @@ void workload_probe(struct workload *workload);
 void workload_applied(struct workload *workload, uint64_t index, const struct command *command,
                       const struct model_reply *reply);
 
-/* Returns a copy of the bytes. The workload frees the copy along with the note that stores it. */
-struct slice workload_copy(struct slice bytes);
-
 /* Returns the name of a key. Key number key_count sorts after all others. */
 struct slice workload_key(const struct workload *workload, size_t key);
 /* Returns the database of a key. The keys that only Redis clients use come in pairs with the same

@@ -11,7 +11,7 @@ struct operation_note *workload_note(struct workload *workload, size_t actor)
 {
     workload->notes = memory_make_room(workload->notes, workload->note_count,
                                        &workload->note_capacity, sizeof *workload->notes);
-    struct operation_note *note = memory_new(1, sizeof *note);
+    struct operation_note *note = arena_new(&workload->simulation->arena, 1, sizeof *note);
     workload->notes[workload->note_count++] = note;
     note->number = workload->note_count;
     note->actor = actor;
@@ -61,15 +61,6 @@ void workload_end(struct workload *workload, struct operation_note *note, enum o
 }
 
 /* ---- keys and values; each value says which request wrote it ---- */
-
-struct slice workload_copy(struct slice bytes)
-{
-    uint8_t *copy = memory_new(1, bytes.size + 1);
-    if (bytes.size > 0) {
-        memcpy(copy, bytes.data, bytes.size);
-    }
-    return slice_of(copy, bytes.size);
-}
 
 struct slice workload_key(const struct workload *workload, size_t key)
 {

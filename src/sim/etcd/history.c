@@ -12,7 +12,7 @@
 
 struct etcd_note *etcd_history_add(struct etcd_history *history, struct etcd_request request)
 {
-    struct etcd_note *note = memory_new(1, sizeof *note);
+    struct etcd_note *note = arena_new(&history->simulation->arena, 1, sizeof *note);
     history->notes = memory_make_room(history->notes, history->note_count, &history->note_capacity,
                                       sizeof *history->notes);
     history->notes[history->note_count++] = note;
@@ -245,7 +245,6 @@ void etcd_history_done(struct etcd_history *history)
     for (size_t i = 0; i < history->note_count; i++) {
         buf_done(&history->notes[i]->request.bytes);
         buf_done(&history->notes[i]->answer);
-        free(history->notes[i]);
     }
     free(history->notes);
     buf_done(&history->found);

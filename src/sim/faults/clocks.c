@@ -34,15 +34,10 @@ struct clocks {
 
 struct clocks *clocks_new(struct simulation *simulation)
 {
-    struct clocks *clocks = memory_new(1, sizeof *clocks);
+    struct clocks *clocks = arena_new(&simulation->arena, 1, sizeof *clocks);
     clocks->simulation = simulation;
     clocks->minority_only = simulation_chance(simulation, 50);
     return clocks;
-}
-
-void clocks_free(struct clocks *clocks)
-{
-    free(clocks);
 }
 
 static void count(struct clocks *clocks)

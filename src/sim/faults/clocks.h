@@ -47,7 +47,6 @@ struct stamp {
 };
 
 struct clocks *clocks_new(struct simulation *simulation);
-void clocks_free(struct clocks *clocks);
 
 /* Makes both clocks of the server's machine run faster by `ppm`. */
 void clocks_set_rate(struct clocks *clocks, const struct server *server, int32_t ppm);

@@ -248,7 +248,7 @@ void copies_heal(struct copies *copies)
 
 struct copies *copies_new(struct simulation *simulation)
 {
-    struct copies *copies = memory_new(1, sizeof *copies);
+    struct copies *copies = arena_new(&simulation->arena, 1, sizeof *copies);
     copies->simulation = simulation;
     copies->trial_end.run = end_trial;
     copies->move.run = move;
@@ -257,12 +257,9 @@ struct copies *copies_new(struct simulation *simulation)
 
 void copies_free(struct copies *copies)
 {
-    sim_world_cancel(copies->simulation->world, &copies->move);
-    sim_world_cancel(copies->simulation->world, &copies->trial_end);
     for (size_t i = 0; i < SERVERS_MAX; i++) {
         sim_image_free(copies->images[i]);
         sim_image_free(copies->originals[i].disk);
         view_done(&copies->originals[i].view);
     }
-    free(copies);
 }

@@ -48,18 +48,13 @@ struct crash_faults {
 struct crash_faults *crash_faults_new(struct simulation *simulation)
 {
     const struct simulation_options *options = simulation->options;
-    struct crash_faults *faults = memory_new(1, sizeof *faults);
+    struct crash_faults *faults = arena_new(&simulation->arena, 1, sizeof *faults);
     faults->simulation = simulation;
     prng_init(&faults->chance, options->seed ^ UINT64_C(0x6372617368));
     faults->on = prng_chance(&faults->chance, ON_PERCENT, 100) &&
                  (options->faults & 1u << FAULT_CRASH) != 0 && !options->calm;
     faults->next_us = prng_between(&faults->chance, 1, PAUSE_US_MAX);
     return faults;
-}
-
-void crash_faults_free(struct crash_faults *faults)
-{
-    free(faults);
 }
 
 bool crash_faults_are_drawn(const struct crash_faults *faults)

@@ -12,7 +12,6 @@ struct decision;
 struct server;
 
 struct crash_faults *crash_faults_new(struct simulation *simulation);
-void crash_faults_free(struct crash_faults *faults);
 bool crash_faults_are_drawn(const struct crash_faults *faults);
 /* Whether a bug is planted, and is neither fixed nor voided yet. */
 bool crash_faults_have_bug(const struct crash_faults *faults);

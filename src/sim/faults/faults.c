@@ -449,7 +449,7 @@ static void draw_disk(struct simulation *simulation, struct server *server)
 
 struct faults *faults_new(struct simulation *simulation)
 {
-    struct faults *faults = memory_new(1, sizeof *faults);
+    struct faults *faults = arena_new(&simulation->arena, 1, sizeof *faults);
     faults->simulation = simulation;
     faults->copies = copies_new(simulation);
     faults->network = network_faults_new(simulation);
@@ -508,18 +508,7 @@ struct faults *faults_new(struct simulation *simulation)
 
 void faults_free(struct faults *faults)
 {
-    struct sim_world *world = faults->simulation->world;
-    for (size_t i = 0; i < FAULT_COUNT; i++) {
-        sim_world_cancel(world, &faults->kinds[i].inject);
-    }
-    for (size_t i = 0; i < SERVERS_MAX; i++) {
-        sim_world_cancel(world, &faults->disks[i].end);
-        sim_world_cancel(world, &faults->clocks[i].end);
-    }
     copies_free(faults->copies);
-    network_faults_free(faults->network);
-    unmounted_free(faults->unmounted);
-    free(faults);
 }
 
 uint32_t faults_drawn(const struct faults *faults)

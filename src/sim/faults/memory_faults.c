@@ -87,7 +87,7 @@ static void give_back(struct sim_event *event)
 
 struct memory_faults *memory_faults_new(struct simulation *simulation)
 {
-    struct memory_faults *faults = memory_new(1, sizeof *faults);
+    struct memory_faults *faults = arena_new(&simulation->arena, 1, sizeof *faults);
     faults->simulation = simulation;
     faults->inject.run = inject;
     faults->give_back.run = give_back;
@@ -104,12 +104,6 @@ struct memory_faults *memory_faults_new(struct simulation *simulation)
         schedule(faults, &faults->inject, PAUSE_US_MAX);
     }
     return faults;
-}
-
-void memory_faults_free(struct memory_faults *faults)
-{
-    memory_faults_heal(faults);
-    free(faults);
 }
 
 uint64_t memory_faults_cache_room(const struct memory_faults *faults)

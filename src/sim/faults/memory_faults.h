@@ -9,7 +9,6 @@ struct server;
 enum { CACHE_FIRST_DATABASE = 4 }; /* A cache evicts no keys of the databases before it. */
 
 struct memory_faults *memory_faults_new(struct simulation *simulation);
-void memory_faults_free(struct memory_faults *faults);
 bool memory_faults_are_drawn(const struct memory_faults *faults);
 /* Whether another program has taken the free memory of some server. */
 bool memory_faults_have_victim(const struct memory_faults *faults);

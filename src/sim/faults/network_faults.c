@@ -384,7 +384,7 @@ void network_faults_inject(struct network_faults *faults, enum simulation_fault 
 
 struct network_faults *network_faults_new(struct simulation *simulation)
 {
-    struct network_faults *faults = memory_new(1, sizeof *faults);
+    struct network_faults *faults = arena_new(&simulation->arena, 1, sizeof *faults);
     faults->simulation = simulation;
     for (size_t i = 0; i < SERVERS_MAX; i++) {
         faults->hosts[faults->count++] = simulation->cluster->servers[i].host;
@@ -412,7 +412,7 @@ struct network_faults *network_faults_new(struct simulation *simulation)
     return faults;
 }
 
-static void cancel_all(struct network_faults *faults)
+void network_faults_heal(struct network_faults *faults)
 {
     struct sim_world *world = faults->simulation->world;
     sim_world_cancel(world, &faults->rejoin);
@@ -420,17 +420,6 @@ static void cancel_all(struct network_faults *faults)
     sim_world_cancel(world, &faults->repair);
     sim_world_cancel(world, &faults->accept);
     sim_world_cancel(world, &faults->congestion.grow);
-}
-
-void network_faults_free(struct network_faults *faults)
-{
-    cancel_all(faults);
-    free(faults);
-}
-
-void network_faults_heal(struct network_faults *faults)
-{
-    cancel_all(faults);
     open_all(faults);
     reattach(&faults->reattach);
     repair(&faults->repair);

@@ -6,7 +6,6 @@
 #include "sim/run.h"
 
 struct network_faults *network_faults_new(struct simulation *simulation);
-void network_faults_free(struct network_faults *faults);
 
 /* Starts a network fault of this kind, which ends automatically after a while. */
 void network_faults_inject(struct network_faults *faults, enum simulation_fault kind);

@@ -551,7 +551,7 @@ static void maintain(struct sim_event *event)
 
 struct operators *operator_new(struct simulation *simulation)
 {
-    struct operators *operators = memory_new(1, sizeof *operators);
+    struct operators *operators = arena_new(&simulation->arena, 1, sizeof *operators);
     operators->simulation = simulation;
     operators->host = sim_host_new(simulation->world, "10.0.2.1");
     operators->change.operators = operators;
@@ -564,10 +564,7 @@ struct operators *operator_new(struct simulation *simulation)
 
 void operator_free(struct operators *operators)
 {
-    sim_world_cancel(operators->simulation->world, &operators->maintain);
-    sim_world_cancel(operators->simulation->world, &operators->next);
     end_process(operators);
-    free(operators);
 }
 
 void operator_heal(struct operators *operators)

@@ -198,16 +198,8 @@ void unmounted_heal(struct unmounted *unmounted)
 
 struct unmounted *unmounted_new(struct simulation *simulation)
 {
-    struct unmounted *unmounted = memory_new(1, sizeof *unmounted);
+    struct unmounted *unmounted = arena_new(&simulation->arena, 1, sizeof *unmounted);
     unmounted->simulation = simulation;
     unmounted->next.run = next_stage;
     return unmounted;
-}
-
-void unmounted_free(struct unmounted *unmounted)
-{
-    if (unmounted != NULL) {
-        sim_world_cancel(unmounted->simulation->world, &unmounted->next);
-        free(unmounted);
-    }
 }

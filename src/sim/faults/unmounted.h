@@ -17,7 +17,6 @@
 struct unmounted;
 
 struct unmounted *unmounted_new(struct simulation *simulation);
-void unmounted_free(struct unmounted *unmounted);
 
 /* Whether this fault may still be injected. It happens at most once per run. */
 bool unmounted_may_inject(const struct unmounted *unmounted);

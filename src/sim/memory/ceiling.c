@@ -32,7 +32,7 @@ struct ceiling {
 
 struct ceiling *ceiling_new(struct simulation *simulation)
 {
-    struct ceiling *ceiling = memory_new(1, sizeof *ceiling);
+    struct ceiling *ceiling = arena_new(&simulation->arena, 1, sizeof *ceiling);
     ceiling->simulation = simulation;
     ceiling->ledger = heap_ledger_new();
     ceiling->room = USUAL_ROOM;
@@ -46,7 +46,6 @@ struct ceiling *ceiling_new(struct simulation *simulation)
 void ceiling_free(struct ceiling *ceiling)
 {
     heap_ledger_free(ceiling->ledger);
-    free(ceiling);
 }
 
 static uint64_t limit_of(const struct ceiling *ceiling, const struct process *process)

@@ -206,9 +206,6 @@ static void init(struct client_group *group)
 static void done(void *state)
 {
     struct redis_clients *clients = state;
-    for (size_t i = 0; i < clients->count; i++) {
-        sim_world_cancel(clients->simulation->world, &clients->clients[i].resume);
-    }
     for (size_t i = 0; i < clients->pipeline_count; i++) {
         redis_pipeline_free(clients->pipelines[i]);
     }

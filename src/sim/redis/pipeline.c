@@ -210,7 +210,7 @@ bool redis_pipeline_read_reply(struct operation_note *note, const struct redis_r
     *status = 0;
     switch (note->operation) {
     case OPERATION_GET:
-        note->data = workload_copy(value->text);
+        note->data = arena_copy(&note->pipeline->simulation->arena, value->text);
         *status = value->null ? KV_ERR_NOT_FOUND : 0;
         return value->kind == '$';
     case OPERATION_PUT:
@@ -413,7 +413,7 @@ static void log_note(struct operation_note *note, uint64_t index, const struct r
     note->logged = index;
     note->skipped = skipped;
     note->result = *reply;
-    note->result.data = workload_copy(reply->data);
+    note->result.data = arena_copy(&note->pipeline->simulation->arena, reply->data);
     if (skipped) {
         return;
     }

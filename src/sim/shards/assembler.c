@@ -198,7 +198,8 @@ const char *assembler_problem(const struct sharded *run)
 
 void assembler_new(struct sharded *run)
 {
-    struct assembler *assembler = run->assembler = memory_new(1, sizeof *assembler);
+    struct assembler *assembler = run->assembler =
+        arena_new(&run->simulation.arena, 1, sizeof *assembler);
     assembler->run = run;
     assembler->next.run = on_next;
     assembler->phase = FINISHED;
@@ -210,7 +211,5 @@ void assembler_new(struct sharded *run)
 void assembler_free(struct sharded *run)
 {
     end_attempt(run->assembler);
-    sim_world_cancel(run->simulation.world, &run->assembler->next);
     buf_done(&run->assembler->arguments);
-    free(run->assembler);
 }

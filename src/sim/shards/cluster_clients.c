@@ -393,7 +393,8 @@ static size_t on_received(struct tcp_link *link, struct slice bytes)
 
 void cluster_clients_new(struct sharded *run)
 {
-    run->cluster_clients = memory_new(CLUSTER_CLIENTS, sizeof *run->cluster_clients);
+    run->cluster_clients =
+        arena_new(&run->simulation.arena, CLUSTER_CLIENTS, sizeof *run->cluster_clients);
     for (size_t i = 0; i < CLUSTER_CLIENTS; i++) {
         struct cluster_client *client = &run->cluster_clients[i];
         client->run = run;
@@ -411,13 +412,4 @@ void cluster_clients_split(struct sharded *run, unsigned parent)
         memcpy(client->addresses[run->count - 1], client->addresses[parent],
                sizeof client->addresses[0]);
     }
-}
-
-void cluster_clients_free(struct sharded *run)
-{
-    for (size_t i = 0; i < CLUSTER_CLIENTS; i++) {
-        tcp_link_die(&run->cluster_clients[i].link);
-        tcp_link_done(&run->cluster_clients[i].link);
-    }
-    free(run->cluster_clients);
 }

@@ -230,7 +230,7 @@ void shard_faults_new(struct sharded *run)
         FAULT_LINK,   FAULT_RESET,      FAULT_STALL, FAULT_CLOCK, FAULT_JUMP,
         FAULT_CLIENT, FAULT_MEMBERSHIP, FAULT_WIPE};
     struct simulation *simulation = &run->simulation;
-    struct shard_faults *faults = run->faults = memory_new(1, sizeof *faults);
+    struct shard_faults *faults = run->faults = arena_new(&simulation->arena, 1, sizeof *faults);
     faults->run = run;
     faults->reconnect.run = reconnect;
     faults->healthy = *sim_link_get(run->groups[0].nodes[0].base.host,
@@ -248,20 +248,14 @@ void shard_faults_new(struct sharded *run)
     }
 }
 
-static void cancel_events(struct shard_faults *faults)
-{
-    struct sim_world *world = faults->run->simulation.world;
-    for (size_t i = 0; i < FAULT_COUNT; i++) {
-        sim_world_cancel(world, &faults->kinds[i].inject);
-    }
-    sim_world_cancel(world, &faults->reconnect);
-}
-
 void shard_faults_heal(struct sharded *run)
 {
     const struct servers all = all_servers(run);
     SIMULATION_TRACE(&run->simulation, "faults", "end; everything heals");
-    cancel_events(run->faults);
+    for (size_t i = 0; i < FAULT_COUNT; i++) {
+        sim_world_cancel(run->simulation.world, &run->faults->kinds[i].inject);
+    }
+    sim_world_cancel(run->simulation.world, &run->faults->reconnect);
     reconnect(&run->faults->reconnect);
     for (size_t i = 0; i < all.count; i++) {
         sim_clock_rate(all.at[i]->base.host, 0);
@@ -270,10 +264,4 @@ void shard_faults_heal(struct sharded *run)
         shard_node_start(all.at[i]);
     }
     sim_network_keep_alive(run->simulation.world);
-}
-
-void shard_faults_free(struct sharded *run)
-{
-    cancel_events(run->faults);
-    free(run->faults);
 }

@@ -310,7 +310,7 @@ void keys_split(struct sharded *run, unsigned parent)
 
 void keys_new(struct sharded *run)
 {
-    run->keys = memory_new(1, sizeof *run->keys);
+    run->keys = arena_new(&run->simulation.arena, 1, sizeof *run->keys);
     for (unsigned shard = 0; shard < run->count; shard++) {
         keys_renew(run, shard);
     }
@@ -323,5 +323,4 @@ void keys_free(struct sharded *run)
     }
     buf_done(&run->keys->all);
     buf_done(&run->keys->operations);
-    free(run->keys);
 }

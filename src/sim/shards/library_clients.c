@@ -173,7 +173,8 @@ static void die(void *context)
 
 void library_clients_new(struct sharded *run)
 {
-    run->library_clients = memory_new(LIBRARY_CLIENTS, sizeof *run->library_clients);
+    run->library_clients =
+        arena_new(&run->simulation.arena, LIBRARY_CLIENTS, sizeof *run->library_clients);
     for (size_t i = 0; i < LIBRARY_CLIENTS; i++) {
         struct library_client *owner = &run->library_clients[i];
         char address[32];
@@ -196,10 +197,8 @@ void library_clients_free(struct sharded *run)
     for (size_t i = 0; i < LIBRARY_CLIENTS; i++) {
         struct library_client *owner = &run->library_clients[i];
         die(owner);
-        sim_world_cancel(run->simulation.world, &owner->next);
         for (size_t n = 0; n < WINDOW; n++) {
             buf_done(&owner->slots[n].words);
         }
     }
-    free(run->library_clients);
 }

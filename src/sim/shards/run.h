@@ -159,7 +159,6 @@ void shard_faults_new(struct sharded *run);
 /* Makes the next fault come soon, and hit this server, or with NULL any server of the split. */
 void shard_faults_strike(struct sharded *run, const struct shard_node *target);
 void shard_faults_heal(struct sharded *run);
-void shard_faults_free(struct sharded *run);
 
 /* ---- assembler.c ---- */
 
@@ -235,7 +234,6 @@ void keys_check_end(struct sharded *run);
 /* ---- users.c ---- */
 
 void users_new(struct sharded *run);
-void users_free(struct sharded *run);
 /* Begins a change, and appends the words of its command, each sized. Returns its number, or 0 if
  * the run has had enough of them. */
 size_t users_begin(struct sharded *run, bool may_configure, struct buf *words);
@@ -252,7 +250,6 @@ void users_check(struct sharded *run, const struct group *group);
 void cluster_clients_new(struct sharded *run);
 /* The clients take the last shard to be at its parent's address. */
 void cluster_clients_split(struct sharded *run, unsigned parent);
-void cluster_clients_free(struct sharded *run);
 
 void library_clients_new(struct sharded *run);
 void library_clients_free(struct sharded *run);
@@ -266,7 +263,6 @@ void subscribers_put_publish(struct sharded *run, unsigned shard, struct buf *wo
 /* ---- searchers.c ---- */
 
 void searchers_new(struct sharded *run);
-void searchers_free(struct sharded *run);
 /* Whether a key is one of their documents, which keys.c does not know. */
 bool searchers_have_key(struct slice key);
 /* A shard loses its data, and perhaps the index. */

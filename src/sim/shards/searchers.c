@@ -242,17 +242,8 @@ static size_t on_received(struct tcp_link *link, struct slice bytes)
 
 void searchers_new(struct sharded *run)
 {
-    run->searchers = memory_new(1, sizeof *run->searchers);
+    run->searchers = arena_new(&run->simulation.arena, 1, sizeof *run->searchers);
     for (size_t i = 0; i < SEARCHERS; i++) {
         sharded_add_link(run, &run->searchers->at[i].link, 7, i, on_next, on_received, on_lost);
     }
-}
-
-void searchers_free(struct sharded *run)
-{
-    for (size_t i = 0; i < SEARCHERS; i++) {
-        tcp_link_die(&run->searchers->at[i].link);
-        tcp_link_done(&run->searchers->at[i].link);
-    }
-    free(run->searchers);
 }

@@ -207,17 +207,20 @@ static void end(struct sharded *run)
 {
     struct simulation *simulation = &run->simulation;
     simulation_record_result(simulation);
-    shard_faults_free(run);
-    searchers_free(run);
+    for (const struct process *at = run->processes; at < run->processes + run->process_count;
+         at++) {
+        if (at->turn == run_link) {
+            tcp_link_die(at->context);
+            tcp_link_done(at->context);
+        }
+    }
     subscribers_free(run);
     library_clients_free(run);
-    cluster_clients_free(run);
     splitter_free(run);
     assembler_free(run);
     groups_free(run);
-    users_free(run);
     keys_free(run);
-    sim_world_free(simulation->world);
+    simulation_free_world(simulation);
 }
 
 void sharded_simulate(const struct simulation_options *options,

@@ -240,7 +240,8 @@ void splitter_new(struct sharded *run)
     if (options->splits == 0) {
         return;
     }
-    struct splitter *splitter = run->splitter = memory_new(1, sizeof *splitter);
+    struct splitter *splitter = run->splitter =
+        arena_new(&run->simulation.arena, 1, sizeof *splitter);
     splitter->run = run;
     splitter->left = options->splits;
     splitter->next.run = on_next;
@@ -255,8 +256,6 @@ void splitter_free(struct sharded *run)
 {
     if (run->splitter != NULL) {
         end_attempt(run->splitter);
-        sim_world_cancel(run->simulation.world, &run->splitter->next);
         buf_done(&run->splitter->arguments);
-        free(run->splitter);
     }
 }

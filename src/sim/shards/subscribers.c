@@ -109,7 +109,7 @@ void subscribers_add(struct sharded *run, unsigned shard)
 
 void subscribers_new(struct sharded *run)
 {
-    run->subscribers = memory_new(1, sizeof *run->subscribers);
+    run->subscribers = arena_new(&run->simulation.arena, 1, sizeof *run->subscribers);
     for (unsigned shard = 0; shard < run->count; shard++) {
         subscribers_add(run, shard);
     }
@@ -117,10 +117,5 @@ void subscribers_new(struct sharded *run)
 
 void subscribers_free(struct sharded *run)
 {
-    for (unsigned shard = 0; shard < run->count; shard++) {
-        tcp_link_die(&run->subscribers->at[shard].link);
-        tcp_link_done(&run->subscribers->at[shard].link);
-    }
     buf_done(&run->subscribers->messages);
-    free(run->subscribers);
 }

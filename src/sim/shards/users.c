@@ -213,10 +213,5 @@ void users_check(struct sharded *run, const struct group *group)
 
 void users_new(struct sharded *run)
 {
-    run->users = memory_new(1, sizeof *run->users);
-}
-
-void users_free(struct sharded *run)
-{
-    free(run->users);
+    run->users = arena_new(&run->simulation.arena, 1, sizeof *run->users);
 }

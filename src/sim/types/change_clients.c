@@ -71,8 +71,8 @@ static struct copied_key *copy_of(struct change_clients *clients, uint8_t databa
     }
     clients->keys = memory_make_room(clients->keys, clients->key_count, &clients->key_capacity,
                                      sizeof *clients->keys);
-    clients->keys[clients->key_count] =
-        (struct copied_key){.database = database, .key = workload_copy(key)};
+    clients->keys[clients->key_count] = (struct copied_key){
+        .database = database, .key = arena_copy(&clients->simulation->arena, key)};
     return &clients->keys[clients->key_count++];
 }
 
@@ -292,9 +292,6 @@ static void init(struct client_group *group)
 static void done(void *state)
 {
     struct change_clients *clients = state;
-    for (size_t i = 0; i < clients->key_count; i++) {
-        free((void *)(uintptr_t)clients->keys[i].key.data);
-    }
     free(clients->keys);
     free(clients->ids);
 }

@@ -339,8 +339,6 @@ static void init(struct client_group *group)
 static void done(void *state)
 {
     struct collection_clients *clients = state;
-    sim_world_cancel(clients->simulation->world, &clients->trouble);
-    sim_world_cancel(clients->simulation->world, &clients->kill);
     collection_requests_done(&clients->requests);
     model_collections_done(&clients->model);
 }

@@ -40,7 +40,6 @@ void collection_requests_done(struct collection_requests *requests)
     for (size_t i = 0; i < requests->count; i++) {
         buf_done(&requests->all[i]->bytes);
         buf_done(&requests->all[i]->expected);
-        free(requests->all[i]);
     }
     free(requests->all);
 }
@@ -201,7 +200,7 @@ struct collection_request *collection_request_new(struct collection_requests *re
                                                   size_t queue)
 {
     struct simulation *simulation = requests->simulation;
-    struct collection_request *request = memory_new(1, sizeof *request);
+    struct collection_request *request = arena_new(&simulation->arena, 1, sizeof *request);
     requests->all = memory_make_room(requests->all, requests->count, &requests->capacity,
                                      sizeof *requests->all);
     requests->all[requests->count++] = request;

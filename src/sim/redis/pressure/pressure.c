@@ -292,9 +292,6 @@ static void init(struct client_group *group)
 static void done(void *state)
 {
     struct pressure *pressure = state;
-    for (size_t i = 0; i < PRESSURE_CLIENTS; i++) {
-        sim_world_cancel(pressure->load.simulation->world, &pressure->clients[i].read_again);
-    }
     buf_done(&pressure->load.out);
 }
 
