@@ -17,6 +17,7 @@ struct cluster;
 struct crash_faults;
 struct faults;
 struct kvapp_client;
+struct kvapp_client_options;
 struct reference_log;
 struct memory_faults;
 struct operators;
@@ -69,8 +70,18 @@ void simulation_record_result(struct simulation *simulation);
  * arena need not cancel theirs. */
 void simulation_free_world(struct simulation *simulation);
 
-/* Runs a turn of a process that uses the client library. */
-void simulation_run_client(struct kvapp_client *client, struct sim_host *host);
+/* A process that uses the client library. */
+struct client_process {
+    struct sim_host *host;
+    struct io *io;
+    struct kvapp_client *client; /* NULL: the process is down */
+};
+
+void client_process_start(struct client_process *process,
+                          const struct kvapp_client_options *options);
+/* These two take a struct client_process. Killing one that is down does nothing. */
+void client_process_turn(void *context);
+void client_process_kill(void *context);
 
 /* The setup and teardown steps of simulation_run. Between the two calls, `simulation` holds the
  * complete state of the run. */

@@ -127,11 +127,30 @@ void simulation_free_world(struct simulation *simulation)
     arena_done(&simulation->arena);
 }
 
-void simulation_run_client(struct kvapp_client *client, struct sim_host *host)
+void client_process_start(struct client_process *process,
+                          const struct kvapp_client_options *options)
 {
-    (void)kvapp_client_run(client, 0);
-    if (!list_empty(&client->loop->marked)) {
-        sim_host_wake(host);
+    sim_host_boot(process->host, &process->io);
+    CHECK(client_new_on(process->io, options, &process->client) == 0);
+}
+
+void client_process_kill(void *context)
+{
+    struct client_process *process = context;
+    if (process->client != NULL) {
+        sim_host_crash(process->host, SIM_CRASH_KILL);
+        kvapp_client_free(process->client);
+        io_free(process->io);
+        process->client = NULL;
+    }
+}
+
+void client_process_turn(void *context)
+{
+    const struct client_process *process = context;
+    (void)kvapp_client_run(process->client, 0);
+    if (!list_empty(&process->client->loop->marked)) {
+        sim_host_wake(process->host);
     }
 }
 

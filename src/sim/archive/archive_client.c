@@ -40,10 +40,9 @@ enum {
 struct archive_client {
     struct simulation *simulation;
     struct prng chance;
-    struct sim_host *host;
-    struct io *io;
-    struct kvapp_client *client; /* NULL after an error: the next one gets the present members */
-    const char *user;            /* of `client`; NULL: it has no login */
+    /* It has no client after an error: the next one gets the present members. */
+    struct client_process process;
+    const char *user; /* of `client`; NULL: it has no login */
     uint32_t timeout_ms;
     struct sim_event next_round;
     struct fiber *fiber;
@@ -95,7 +94,7 @@ static bool check_mark(struct archive_client *archiver)
 
 static int begin_chain(struct archive_client *archiver)
 {
-    const int err = client_log_mark(archiver->client, &archiver->fetch);
+    const int err = client_log_mark(archiver->process.client, &archiver->fetch);
     if (err == 0 && check_mark(archiver)) {
         archive_header_begin(&archiver->tail, &archiver->fetch.mark);
         archiver->tail.chain = ++archiver->chain_count;
@@ -130,14 +129,14 @@ static int extend_chain(struct archive_client *archiver)
     struct log_fetch *fetch = &archiver->fetch;
     archive_writer_init(&archiver->writer, &archiver->tail);
     fetch->after = archive_header_cursor(&archiver->tail);
-    const int err = client_log_fetch(archiver->client, fetch);
+    const int err = client_log_fetch(archiver->process.client, fetch);
     if (err == 0 && check_mark(archiver) && fetch->after.index > archiver->tail.last.index) {
         store_object(archiver);
     }
     archive_writer_done(&archiver->writer);
     if (err == KV_ERR_MISMATCH) {
         simulation_fail(archiver->simulation, "archive", "%s",
-                        kvapp_client_error(archiver->client));
+                        kvapp_client_error(archiver->process.client));
     }
     if (err != KV_ERR_NOT_FOUND ||
         (fetch->unreached_count > 0 && prng_chance(&archiver->chance, 1, 2))) {
@@ -152,7 +151,7 @@ static void log_note(struct archive_client *archiver)
 {
     const struct archive_note note =
         archive_header_note(&archiver->tail, archiver->start, PAUSE_US_MAX / 1000);
-    if (client_note_archive(archiver->client, archiver->fetch.place, &note) == 0) {
+    if (client_note_archive(archiver->process.client, archiver->fetch.place, &note) == 0) {
         simulation_reached(archiver->simulation, REACHED_ARCHIVE_NOTED);
     }
 }
@@ -178,8 +177,8 @@ static void run_round(void *context)
 
 static void drop_client(struct archive_client *archiver)
 {
-    kvapp_client_free(archiver->client);
-    archiver->client = NULL;
+    kvapp_client_free(archiver->process.client);
+    archiver->process.client = NULL;
 }
 
 static void plan_round(struct archive_client *archiver)
@@ -206,8 +205,9 @@ static void after_turn(struct archive_client *archiver, bool has_round_ended)
     }
     if (has_round_ended && archiver->status != 0) {
         drop_client(archiver);
-    } else if (archiver->client != NULL && !list_empty(&archiver->client->loop->marked)) {
-        sim_host_wake(archiver->host);
+    } else if (archiver->process.client != NULL &&
+               !list_empty(&archiver->process.client->loop->marked)) {
+        sim_host_wake(archiver->process.host);
     }
 }
 
@@ -218,7 +218,7 @@ static void begin_round(struct archive_client *archiver)
         archiver->user = user;
         drop_client(archiver);
     }
-    if (archiver->client == NULL) {
+    if (archiver->process.client == NULL) {
         char members[QUORUMS_LIST_SIZE];
         const struct kvapp_client_options options = {
             .cluster = quorums_member_list(archiver->simulation->cluster, members),
@@ -227,8 +227,8 @@ static void begin_round(struct archive_client *archiver)
             .user = user,
             .password = user,
         };
-        CHECK(client_new_on(archiver->io, &options, &archiver->client) == 0);
-        kvapp_client_interrupt_when(archiver->client, await_turn, archiver);
+        CHECK(client_new_on(archiver->process.io, &options, &archiver->process.client) == 0);
+        kvapp_client_interrupt_when(archiver->process.client, await_turn, archiver);
     }
     archiver->is_in_round = true;
     after_turn(archiver, fiber_start(archiver->fiber, run_round, archiver));
@@ -239,22 +239,22 @@ static void on_next_round(struct sim_event *event)
 {
     struct archive_client *archiver = CONTAINER_OF(event, struct archive_client, next_round);
     if (!archiver->simulation->healed) {
-        (void)io_run(archiver->io, 0); /* updates the process's time */
+        (void)io_run(archiver->process.io, 0); /* updates the process's time */
         begin_round(archiver);
     }
 }
 
 bool archive_client_turn(struct archive_client *archiver, const struct sim_host *host)
 {
-    if (archiver == NULL || host != archiver->host) {
+    if (archiver == NULL || host != archiver->process.host) {
         return false;
     }
     if (archiver->is_in_round) {
         after_turn(archiver, fiber_resume(archiver->fiber));
-    } else if (archiver->client != NULL) {
-        simulation_run_client(archiver->client, archiver->host);
+    } else if (archiver->process.client != NULL) {
+        client_process_turn(&archiver->process);
     } else {
-        (void)io_run(archiver->io, 0);
+        (void)io_run(archiver->process.io, 0);
     }
     return true;
 }
@@ -273,7 +273,7 @@ static void run_last_round(struct archive_client *archiver)
 {
     struct simulation *simulation = archiver->simulation;
     archiver->timeout_ms = LAST_TIMEOUT_MS;
-    (void)io_run(archiver->io, 0);
+    (void)io_run(archiver->process.io, 0);
     begin_round(archiver);
     while (archiver->is_in_round && !simulation_failed(simulation)) {
         simulation_advance(simulation, sim_world_now(simulation->world) + STEP_US);
@@ -305,8 +305,8 @@ struct archive_client *archive_client_new(struct simulation *simulation)
     struct archive_client *archiver = arena_new(&simulation->arena, 1, sizeof *archiver);
     archiver->simulation = simulation;
     prng_init(&archiver->chance, options->seed ^ UINT64_C(0x61726368697665));
-    archiver->host = sim_host_new(simulation->world, "10.0.26.1");
-    sim_host_boot(archiver->host, &archiver->io);
+    archiver->process.host = sim_host_new(simulation->world, "10.0.26.1");
+    sim_host_boot(archiver->process.host, &archiver->process.io);
     archiver->timeout_ms =
         (uint32_t)prng_between(&archiver->chance, TIMEOUT_MS_MIN, TIMEOUT_MS_MAX);
     archiver->next_round.run = on_next_round;
@@ -323,7 +323,7 @@ struct archive_client *archive_client_new(struct simulation *simulation)
 
 struct sim_host *archive_client_host(const struct archive_client *archiver)
 {
-    return archiver->host;
+    return archiver->process.host;
 }
 
 void archive_client_free(struct archive_client *archiver)
@@ -331,9 +331,9 @@ void archive_client_free(struct archive_client *archiver)
     if (archiver == NULL) {
         return;
     }
-    sim_host_crash(archiver->host, SIM_CRASH_KILL);
+    sim_host_crash(archiver->process.host, SIM_CRASH_KILL);
     interrupt(archiver);
-    io_free(archiver->io);
+    io_free(archiver->process.io);
     fiber_free(archiver->fiber);
     memory_archive_free(archiver->archive);
 }

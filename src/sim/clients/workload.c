@@ -37,10 +37,8 @@ struct slot {
 struct actor {
     struct workload *workload;
     size_t number;
-    struct sim_host *host;
-    struct io *io;
-    struct kvapp_client *client; /* NULL while the client is down */
-    struct sim_event next;       /* sends the next request, or restarts the client */
+    struct client_process process;
+    struct sim_event next; /* sends the next request, or restarts the client */
     size_t window;
     uint32_t timeout_ms;
     bool no_session;
@@ -115,8 +113,8 @@ static void submit(struct slot *slot)
         workload_fill(&slot->value, note->number, note->value_size);
         command->value = buf_slice(&slot->value);
     }
-    (void)client_submit_read(slot->actor->client, command, note->reads, on_reply, slot);
-    sim_host_wake(slot->actor->host);
+    (void)client_submit_read(slot->actor->process.client, command, note->reads, on_reply, slot);
+    sim_host_wake(slot->actor->process.host);
 }
 
 /* Returns a slot with a new request, or NULL if all are in use. */
@@ -216,7 +214,6 @@ static void start(struct actor *actor)
 {
     struct workload *workload = actor->workload;
     struct simulation *simulation = workload->simulation;
-    sim_host_boot(actor->host, &actor->io);
     char members[QUORUMS_LIST_SIZE];
     const struct kvapp_client_options options = {
         .cluster = quorums_member_list(simulation->cluster, members),
@@ -224,8 +221,7 @@ static void start(struct actor *actor)
         .no_session = actor->no_session,
         .nearest = (uint32_t)actor->number,
     };
-    int err = client_new_on(actor->io, &options, &actor->client);
-    CHECK(err == 0);
+    client_process_start(&actor->process, &options);
     memset(actor->revisions, 0, sizeof actor->revisions);
 }
 
@@ -239,7 +235,7 @@ static void plan(struct actor *actor)
 static void next(struct sim_event *event)
 {
     struct actor *actor = CONTAINER_OF(event, struct actor, next);
-    if (actor->client == NULL) {
+    if (actor->process.client == NULL) {
         start(actor);
     }
     if (!actor->workload->quiet) {
@@ -248,23 +244,14 @@ static void next(struct sim_event *event)
     }
 }
 
-static void die(struct actor *actor)
-{
-    sim_host_crash(actor->host, SIM_CRASH_KILL);
-    kvapp_client_free(actor->client);
-    actor->client = NULL;
-    io_free(actor->io);
-    actor->io = NULL;
-}
-
 void workload_crash(struct workload *workload, size_t number)
 {
     struct simulation *simulation = workload->simulation;
     struct sim_event *restart = NULL;
     if (number < workload->actor_count) {
         struct actor *actor = workload->actors[number];
-        if (actor->client != NULL) {
-            die(actor);
+        if (actor->process.client != NULL) {
+            client_process_kill(&actor->process);
             restart = &actor->next;
         }
     } else {
@@ -295,7 +282,7 @@ void workload_flood(struct workload *workload, uint64_t us)
     struct simulation *simulation = workload->simulation;
     for (size_t i = 0; i < workload->actor_count; i++) {
         struct actor *actor = workload->actors[i];
-        while (actor->client != NULL && send_request(actor, WINDOW_MAX, true)) {
+        while (actor->process.client != NULL && send_request(actor, WINDOW_MAX, true)) {
         }
     }
     sim_world_schedule_in(simulation->world, &workload->flooded, us);
@@ -309,13 +296,12 @@ void workload_turn(struct workload *workload, const struct sim_host *host)
         tcp_link_turn(workload->links[number - workload->actor_count]);
         return;
     }
-    struct actor *actor = workload->actors[number];
-    simulation_run_client(actor->client, actor->host);
+    client_process_turn(&workload->actors[number]->process);
 }
 
 struct sim_host *workload_host(struct workload *workload, size_t actor)
 {
-    return workload->actors[actor]->host;
+    return workload->actors[actor]->process.host;
 }
 
 size_t workload_open(const struct workload *workload)
@@ -349,10 +335,10 @@ static bool knows_a_member(const struct actor *actor)
             continue;
         }
         char address[ADDRESS_SIZE_MAX];
-        CHECK(address_add_port(members->members[i].address, actor->client->port_offset, address) ==
-              0);
-        for (size_t n = 0; n < actor->client->endpoint_count; n++) {
-            if (strcmp(actor->client->endpoints[n].connection.address, address) == 0) {
+        CHECK(address_add_port(members->members[i].address, actor->process.client->port_offset,
+                               address) == 0);
+        for (size_t n = 0; n < actor->process.client->endpoint_count; n++) {
+            if (strcmp(actor->process.client->endpoints[n].connection.address, address) == 0) {
                 return true;
             }
         }
@@ -366,10 +352,11 @@ void workload_heal(struct workload *workload)
     clients_heal(workload->simulation);
     for (size_t i = 0; i < workload->actor_count; i++) {
         struct actor *actor = workload->actors[i];
-        if (actor->client != NULL && !knows_a_member(actor)) {
-            die(actor); /* The client needs a newer list of members, so restart it. */
+        if (actor->process.client != NULL && !knows_a_member(actor)) {
+            /* The client needs a newer list of members, so restart it. */
+            client_process_kill(&actor->process);
         }
-        if (actor->client == NULL) {
+        if (actor->process.client == NULL) {
             start(actor);
             plan(actor);
         }
@@ -380,7 +367,7 @@ const struct operation_note *workload_send_request(struct workload *workload,
                                                    enum operation operation)
 {
     struct actor *actor = workload->actors[0];
-    CHECK(actor->client != NULL && actor->slots[0].note == NULL);
+    CHECK(actor->process.client != NULL && actor->slots[0].note == NULL);
     struct slot *slot = take_slot(actor, 1);
     struct operation_note *note = slot->note;
     note->operation = operation;
@@ -420,7 +407,7 @@ static struct actor *make_actor(struct workload *workload, size_t number)
     actor->number = number;
     char address[24];
     (void)snprintf(address, sizeof address, "10.0.1.%zu", number + 1);
-    actor->host = sim_host_new(simulation->world, address);
+    actor->process.host = sim_host_new(simulation->world, address);
     actor->next.run = next;
     actor->window = simulation_draw(simulation, 1, WINDOW_MAX);
     actor->timeout_ms = (uint32_t)simulation_draw_wide(simulation, 300, 8000);
@@ -480,9 +467,7 @@ void workload_free(struct workload *workload)
 {
     for (size_t i = 0; i < workload->actor_count; i++) {
         struct actor *actor = workload->actors[i];
-        if (actor->client != NULL) {
-            die(actor);
-        }
+        client_process_kill(&actor->process);
         for (size_t n = 0; n < WINDOW_MAX; n++) {
             buf_done(&actor->slots[n].value);
         }

@@ -39,9 +39,7 @@ struct operator_command {
 
 struct operators {
     struct simulation *simulation;
-    struct sim_host *host;
-    struct io *io;
-    struct kvapp_client *client; /* NULL before the first command */
+    struct client_process process; /* down before the first command */
     struct operator_command change;
     /* the command that transfers leadership or finishes an upgrade */
     struct operator_command transfer;
@@ -55,17 +53,6 @@ struct operators {
 
 /* ---- the processes of the commands ---- */
 
-static void end_process(struct operators *operators)
-{
-    if (operators->client != NULL) {
-        sim_host_crash(operators->host, SIM_CRASH_KILL);
-        kvapp_client_free(operators->client);
-        io_free(operators->io);
-        operators->client = NULL;
-        operators->io = NULL;
-    }
-}
-
 /* Starts a new process for a command, unless the last process is still waiting for a reply. */
 static void start_process(struct operators *operators)
 {
@@ -73,8 +60,7 @@ static void start_process(struct operators *operators)
     if (!operator_is_idle(operators)) {
         return;
     }
-    end_process(operators);
-    sim_host_boot(operators->host, &operators->io);
+    client_process_kill(&operators->process);
     char members[QUORUMS_LIST_SIZE];
     const struct kvapp_client_options options = {
         .cluster = quorums_member_list(simulation->cluster, members),
@@ -83,15 +69,15 @@ static void start_process(struct operators *operators)
         .user = simulation->workload->administrator,
         .password = simulation->workload->administrator,
     };
-    CHECK(client_new_on(operators->io, &options, &operators->client) == 0);
+    client_process_start(&operators->process, &options);
 }
 
 bool operator_turn(struct operators *operators, const struct sim_host *host)
 {
-    if (host != operators->host) {
+    if (host != operators->process.host) {
         return false;
     }
-    simulation_run_client(operators->client, operators->host);
+    client_process_turn(&operators->process);
     return true;
 }
 
@@ -179,8 +165,8 @@ static void send_command(struct operator_command *command)
     struct operators *operators = command->operators;
     start_process(operators);
     command->busy = true;
-    client_submit_request(operators->client, on_reply, command)->admin = &command->request;
-    sim_host_wake(operators->host);
+    client_submit_request(operators->process.client, on_reply, command)->admin = &command->request;
+    sim_host_wake(operators->process.host);
 }
 
 /* ---- choosing changes ---- */
@@ -553,7 +539,7 @@ struct operators *operator_new(struct simulation *simulation)
 {
     struct operators *operators = arena_new(&simulation->arena, 1, sizeof *operators);
     operators->simulation = simulation;
-    operators->host = sim_host_new(simulation->world, "10.0.2.1");
+    operators->process.host = sim_host_new(simulation->world, "10.0.2.1");
     operators->change.operators = operators;
     operators->transfer.operators = operators;
     operators->maintain.run = maintain;
@@ -564,7 +550,7 @@ struct operators *operator_new(struct simulation *simulation)
 
 void operator_free(struct operators *operators)
 {
-    end_process(operators);
+    client_process_kill(&operators->process);
 }
 
 void operator_heal(struct operators *operators)
@@ -580,5 +566,5 @@ bool operator_is_idle(const struct operators *operators)
 
 struct sim_host *operator_host(const struct operators *operators)
 {
-    return operators->host;
+    return operators->process.host;
 }

@@ -20,9 +20,7 @@ enum phase { ASKING, ASSIGNING, MERGING, FINISHED };
 
 struct assembler {
     struct sharded *run;
-    struct sim_host *host;
-    struct io *io;
-    struct kvapp_client *client; /* NULL between attempts */
+    struct client_process process; /* down between attempts */
     struct sim_event next;
     enum phase phase;
     unsigned shard;
@@ -36,12 +34,7 @@ struct assembler {
 
 static void end_attempt(struct assembler *assembler)
 {
-    if (assembler->client != NULL) {
-        sim_host_crash(assembler->host, SIM_CRASH_KILL);
-        kvapp_client_free(assembler->client);
-        io_free(assembler->io);
-        assembler->client = NULL;
-    }
+    client_process_kill(&assembler->process);
     for (unsigned shard = 0; shard < SIMULATED_SHARDS_MAX; shard++) {
         free(assembler->candidates[shard].report.directory);
         assembler->candidates[shard].report.directory = NULL;
@@ -63,7 +56,7 @@ static void describe(struct assembler *assembler, struct slice reply)
     const struct group *group = assembler->run->current[assembler->shard];
     struct shard_candidate *candidate = &assembler->candidates[assembler->shard];
     CHECK(shard_report_decode(reply, &candidate->report));
-    candidate->row = group_describe(group, assembler->client->port_offset);
+    candidate->row = group_describe(group, assembler->process.client->port_offset);
     if (candidate->row.cluster_id == 0) {
         give_up(assembler, "its leader has just changed");
     }
@@ -73,7 +66,7 @@ static void on_reply(void *context, const struct kvapp_reply *reply)
 {
     struct assembler *assembler = context;
     if (reply->status != 0) {
-        give_up(assembler, kvapp_client_error(assembler->client));
+        give_up(assembler, kvapp_client_error(assembler->process.client));
     } else if (assembler->phase == ASKING) {
         describe(assembler, slice_of(reply->data, reply->size));
     }
@@ -106,9 +99,9 @@ static void send_request(struct assembler *assembler)
         command_call(call_row(assembler->phase == ASKING ? SHARDS_NUMBER : SHARD_NUMBER), 0,
                      buf_slice(arguments));
     struct kvapp_client *client = NULL;
-    CHECK(kvapp_shard_client(assembler->client, assembler->shard, &client) == 0);
+    CHECK(kvapp_shard_client(assembler->process.client, assembler->shard, &client) == 0);
     (void)client_submit_read(client, &call, KVAPP_READS_DEFAULT, on_reply, assembler);
-    sim_host_wake(assembler->host);
+    sim_host_wake(assembler->process.host);
 }
 
 static void make_plan(struct assembler *assembler)
@@ -129,8 +122,7 @@ static void begin_attempt(struct assembler *assembler)
     char lists[SIMULATED_SHARDS_MAX * LIST_SIZE];
     groups_list(assembler->run, lists);
     const struct kvapp_client_options options = {.cluster = lists, .timeout_ms = TIMEOUT_MS};
-    sim_host_boot(assembler->host, &assembler->io);
-    CHECK(client_new_on(assembler->io, &options, &assembler->client) == 0);
+    client_process_start(&assembler->process, &options);
     assembler->phase = ASKING;
     assembler->shard = 0;
     assembler->has_failed = false;
@@ -160,7 +152,7 @@ static void on_next(struct sim_event *event)
 {
     struct assembler *assembler = CONTAINER_OF(event, struct assembler, next);
     struct sharded *run = assembler->run;
-    if (assembler->client == NULL) {
+    if (assembler->process.client == NULL) {
         begin_attempt(assembler);
     }
     if (!run->simulation.healed && (run->simulation.result->faults & 1u << FAULT_CLIENT) != 0 &&
@@ -176,12 +168,6 @@ static void on_next(struct sim_event *event)
         assembler->was_interrupted |= assembler->phase != ASKING;
         assembler_begin(run);
     }
-}
-
-static void turn(void *context)
-{
-    const struct assembler *assembler = context;
-    simulation_run_client(assembler->client, assembler->host);
 }
 
 void assembler_begin(struct sharded *run)
@@ -203,9 +189,11 @@ void assembler_new(struct sharded *run)
     assembler->run = run;
     assembler->next.run = on_next;
     assembler->phase = FINISHED;
-    assembler->host = sim_host_new(run->simulation.world, "10.1.0.1");
+    assembler->process.host = sim_host_new(run->simulation.world, "10.1.0.1");
     (void)snprintf(assembler->problem, sizeof assembler->problem, "the assembly does not end");
-    sharded_add_process(run, assembler->host, (struct process){.turn = turn, .context = assembler});
+    sharded_add_process(
+        run, assembler->process.host,
+        (struct process){.turn = client_process_turn, .context = &assembler->process});
 }
 
 void assembler_free(struct sharded *run)

@@ -24,9 +24,7 @@ struct slot {
 struct library_client {
     struct sharded *run;
     size_t writer;
-    struct sim_host *host;
-    struct io *io;
-    struct kvapp_client *client; /* NULL while the process is down */
+    struct client_process process;
     struct sim_event next;
     bool has_directory;
     struct slot slots[WINDOW];
@@ -48,10 +46,10 @@ static void on_reply(void *context, const struct kvapp_reply *reply)
     struct library_client *owner = slot->owner;
     struct sharded *run = owner->run;
     const bool has_succeeded = reply->status == 0 || reply->status == KV_ERR_NOT_FOUND;
-    const char *error = kvapp_client_error(owner->client);
+    const char *error = kvapp_client_error(owner->process.client);
     slot->is_used = false;
-    if (!owner->has_directory && owner->client->shards != NULL &&
-        owner->client->shards->is_confirmed) {
+    if (!owner->has_directory && owner->process.client->shards != NULL &&
+        owner->process.client->shards->is_confirmed) {
         owner->has_directory = true;
         simulation_reached(&run->simulation, REACHED_SHARD_LEARNED);
     }
@@ -110,7 +108,7 @@ static void submit(struct slot *slot)
     const bool is_at_any_member =
         command.operation == OPERATION_GET && sharded_chance(slot->owner->run, 50);
     slot->is_used = true;
-    (void)client_submit_read(slot->owner->client, &command,
+    (void)client_submit_read(slot->owner->process.client, &command,
                              is_at_any_member ? KVAPP_READS_LINEARIZABLE : KVAPP_READS_DEFAULT,
                              on_reply, slot);
 }
@@ -126,8 +124,7 @@ static void start(struct library_client *owner)
     }
     options.timeout_ms = (uint32_t)sharded_draw(run, 500, 4000);
     options.no_session = sharded_chance(run, 15);
-    sim_host_boot(owner->host, &owner->io);
-    CHECK(client_new_on(owner->io, &options, &owner->client) == 0);
+    client_process_start(&owner->process, &options);
     owner->has_directory = false;
 }
 
@@ -138,7 +135,7 @@ static void on_next(struct sim_event *event)
     if (run->simulation.quiet) {
         return;
     }
-    if (owner->client == NULL) {
+    if (owner->process.client == NULL) {
         start(owner);
     }
     uint64_t left = sharded_draw(run, 1, BURST_MAX);
@@ -148,28 +145,11 @@ static void on_next(struct sim_event *event)
             left--;
         }
     }
-    sim_host_wake(owner->host);
+    sim_host_wake(owner->process.host);
     sim_world_schedule_in(run->simulation.world, event, sharded_draw(run, 1, PAUSE_US_MAX));
 }
 
 /* ---- processes ---- */
-
-static void turn(void *context)
-{
-    const struct library_client *owner = context;
-    simulation_run_client(owner->client, owner->host);
-}
-
-static void die(void *context)
-{
-    struct library_client *owner = context;
-    if (owner->client != NULL) {
-        sim_host_crash(owner->host, SIM_CRASH_KILL);
-        kvapp_client_free(owner->client);
-        io_free(owner->io);
-        owner->client = NULL;
-    }
-}
 
 void library_clients_new(struct sharded *run)
 {
@@ -181,13 +161,15 @@ void library_clients_new(struct sharded *run)
         (void)snprintf(address, sizeof address, "10.1.2.%zu", i + 1);
         owner->run = run;
         owner->writer = CLUSTER_CLIENTS + i;
-        owner->host = sim_host_new(run->simulation.world, address);
+        owner->process.host = sim_host_new(run->simulation.world, address);
         owner->next.run = on_next;
         for (size_t n = 0; n < WINDOW; n++) {
             owner->slots[n].owner = owner;
         }
-        sharded_add_process(run, owner->host,
-                            (struct process){.turn = turn, .kill = die, .context = owner});
+        sharded_add_process(run, owner->process.host,
+                            (struct process){.turn = client_process_turn,
+                                             .kill = client_process_kill,
+                                             .context = &owner->process});
         sim_world_schedule(run->simulation.world, &owner->next, sharded_draw(run, 0, SECOND_US));
     }
 }
@@ -196,7 +178,7 @@ void library_clients_free(struct sharded *run)
 {
     for (size_t i = 0; i < LIBRARY_CLIENTS; i++) {
         struct library_client *owner = &run->library_clients[i];
-        die(owner);
+        client_process_kill(&owner->process);
         for (size_t n = 0; n < WINDOW; n++) {
             buf_done(&owner->slots[n].words);
         }

@@ -22,9 +22,7 @@ enum phase { ASKING, PREPARING, SPLITTING, CANCELLING, ENDED };
 
 struct splitter {
     struct sharded *run;
-    struct sim_host *host;
-    struct io *io;
-    struct kvapp_client *client; /* NULL between attempts */
+    struct client_process process; /* down between attempts */
     struct sim_event next;
     unsigned left;  /* splits, including the one that is under way */
     bool is_busy;   /* The servers of run->child are there, and their split has not ended. */
@@ -39,12 +37,7 @@ struct splitter {
 
 static void end_attempt(struct splitter *splitter)
 {
-    if (splitter->client != NULL) {
-        sim_host_crash(splitter->host, SIM_CRASH_KILL);
-        kvapp_client_free(splitter->client);
-        io_free(splitter->io);
-        splitter->client = NULL;
-    }
+    client_process_kill(&splitter->process);
     for (unsigned shard = 0; shard < SIMULATED_SHARDS_MAX; shard++) {
         free(splitter->reports[shard].directory);
         splitter->reports[shard].directory = NULL;
@@ -84,7 +77,8 @@ static void make_plan(struct splitter *splitter)
     const struct shard_row child = group_describe(run->child, 0);
     bool slots[SLOTS];
     struct split_wish wish = {.parent = parent->shard,
-                              .first_row = group_describe(parent, splitter->client->port_offset),
+                              .first_row =
+                                  group_describe(parent, splitter->process.client->port_offset),
                               .member_count = child.member_count,
                               .slots = draw_slots(run, parent->shard, slots)};
     memcpy(wish.members, child.members, sizeof wish.members);
@@ -132,7 +126,7 @@ static void on_reply(void *context, const struct kvapp_reply *reply)
     struct sharded *run = splitter->run;
     const struct slice data = slice_of(reply->data, reply->size);
     if (reply->status != 0) {
-        give_up(splitter, kvapp_client_error(splitter->client));
+        give_up(splitter, kvapp_client_error(splitter->process.client));
     } else if (splitter->phase == ASKING) {
         CHECK(shard_report_decode(data, &splitter->reports[splitter->shard]));
         if (++splitter->shard == splitter->count) {
@@ -173,10 +167,10 @@ static void send_request(struct splitter *splitter)
     const struct command call =
         command_call(call_row(splitter->phase == ASKING ? SHARDS_NUMBER : SHARD_NUMBER), 0,
                      buf_slice(arguments));
-    struct kvapp_client *client = splitter->client;
+    struct kvapp_client *client = splitter->process.client;
     CHECK(splitter->count == 1 || kvapp_shard_client(client, splitter->shard, &client) == 0);
     (void)client_submit_read(client, &call, KVAPP_READS_DEFAULT, on_reply, splitter);
-    sim_host_wake(splitter->host);
+    sim_host_wake(splitter->process.host);
 }
 
 /* Returns false if the operator is busy with something else. */
@@ -194,8 +188,7 @@ static bool begin_attempt(struct splitter *splitter)
     char lists[SIMULATED_SHARDS_MAX * LIST_SIZE];
     groups_list(run, lists);
     const struct kvapp_client_options options = {.cluster = lists, .timeout_ms = TIMEOUT_MS};
-    sim_host_boot(splitter->host, &splitter->io);
-    CHECK(client_new_on(splitter->io, &options, &splitter->client) == 0);
+    client_process_start(&splitter->process, &options);
     splitter->count = run->count;
     splitter->phase = ASKING;
     splitter->shard = 0;
@@ -206,7 +199,7 @@ static void on_next(struct sim_event *event)
 {
     struct splitter *splitter = CONTAINER_OF(event, struct splitter, next);
     struct sharded *run = splitter->run;
-    if (splitter->client != NULL ? splitter->phase != ENDED : begin_attempt(splitter)) {
+    if (splitter->process.client != NULL ? splitter->phase != ENDED : begin_attempt(splitter)) {
         send_request(splitter);
         return;
     }
@@ -214,12 +207,6 @@ static void on_next(struct sim_event *event)
     if (splitter->left > 0) {
         sim_world_schedule_in(run->simulation.world, event, sharded_draw(run, 1, PAUSE_US_MAX));
     }
-}
-
-static void turn(void *context)
-{
-    const struct splitter *splitter = context;
-    simulation_run_client(splitter->client, splitter->host);
 }
 
 /* ---- the run ---- */
@@ -245,9 +232,11 @@ void splitter_new(struct sharded *run)
     splitter->run = run;
     splitter->left = options->splits;
     splitter->next.run = on_next;
-    splitter->host = sim_host_new(run->simulation.world, "10.1.0.2");
+    splitter->process.host = sim_host_new(run->simulation.world, "10.1.0.2");
     (void)snprintf(splitter->problem, sizeof splitter->problem, "a split does not begin");
-    sharded_add_process(run, splitter->host, (struct process){.turn = turn, .context = splitter});
+    sharded_add_process(
+        run, splitter->process.host,
+        (struct process){.turn = client_process_turn, .context = &splitter->process});
     sim_world_schedule(run->simulation.world, &splitter->next,
                        sharded_draw(run, 0, (uint64_t)options->duration_s * SECOND_US / 2));
 }
