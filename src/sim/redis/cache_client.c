@@ -54,21 +54,15 @@ static void put_set(struct cache_client *client, struct buf *out)
     const uint64_t size_max = LIMIT(client->room / VALUE_PARTS, VALUE_SIZE_MAX / 2);
     const uint64_t number = simulation_draw(simulation, 0, KEYS - 1);
     const bool lasts = number < LASTING_KEYS;
-    char key[KEY_SIZE];
-    char seconds[16];
     struct buf value = {0};
-    (void)snprintf(key, sizeof key, "cached%u", (unsigned)number);
-    (void)snprintf(seconds, sizeof seconds, "%u",
-                   (unsigned)simulation_draw(simulation, 100000, 200000));
+    const uint64_t seconds = simulation_draw(simulation, 100000, 200000);
     workload_fill(&value, simulation->step,
                   lasts ? VALUE_HEADER : simulation_draw(simulation, VALUE_HEADER, size_max));
     struct buf words = {0};
-    buf_put_sized(&words, slice_of_string("SET"));
-    buf_put_sized(&words, slice_of_string(key));
+    redis_put_words(&words, "SET cached%u", (unsigned)number);
     buf_put_sized(&words, buf_slice(&value));
     if (!lasts) {
-        buf_put_sized(&words, slice_of_string("EX"));
-        buf_put_sized(&words, slice_of_string(seconds));
+        redis_put_words(&words, "EX %u", (unsigned)seconds);
     }
     redis_request_encode(buf_slice(&words), out);
     buf_done(&words);

@@ -87,20 +87,16 @@ static void put_script(struct generated_client *client, struct buf *out)
 {
     struct buf all = {0};
     struct buf words = {0};
-    struct buf count = {0};
-    buf_put_sized(&all, slice_of_string("EVAL"));
+    redis_put_words(&all, "EVAL");
     buf_put_sized(&all, slice_of_string(script));
-    buf_put_sized(&all, slice_of_string("0"));
+    redis_put_words(&all, "0");
     for (size_t left = draw_count(client); left > 0 && all.size < ROUND_SIZE_MAX; left--) {
         buf_clear(&words);
-        buf_clear(&count);
         draw_words(client, true, &words);
-        buf_print(&count, "%zu", reader_count_sized(reader_of(buf_slice(&words))));
-        buf_put_sized(&all, buf_slice(&count));
+        redis_put_words(&all, "%zu", reader_count_sized(reader_of(buf_slice(&words))));
         buf_append_slice(&all, buf_slice(&words));
     }
     put_request(client, buf_slice(&all), out);
-    buf_done(&count);
     buf_done(&words);
     buf_done(&all);
 }
@@ -221,16 +217,13 @@ static bool is_limit(const struct redis_reply *reply)
 /* A transaction that was executed has lost no reply to a limit. */
 static void check_nothing_lost(const struct generated_client *client, struct slice bytes)
 {
-    struct reader rest = reader_of(bytes);
     struct redis_reply reply;
-    size_t size = 0;
-    while (rest.left > 0 && redis_reply_decode(slice_of(rest.at, rest.left), &reply, &size) == 0) {
+    for (size_t used = 0; used < bytes.size && redis_reply_next(bytes, &reply, &used) == 0;) {
         if (is_limit(&reply)) {
             simulation_fail(client->link.simulation, "redis",
                             "a transaction took effect although a command got: %.*s",
                             SLICE_ARGS(reply.text));
         }
-        (void)reader_bytes(&rest, size);
     }
 }
 
@@ -259,7 +252,7 @@ static size_t take_reply(struct generated_client *client, struct slice bytes)
     struct tcp_link *link = &client->link;
     struct redis_reply reply = {0};
     size_t size = 0;
-    if (redis_reply_decode_whole(bytes, &reply, &size) == KV_ERR_MALFORMED) {
+    if (redis_reply_next_whole(bytes, &reply, &size) == KV_ERR_MALFORMED) {
         simulation_fail(link->simulation, "redis", "the reply to a generated request is malformed");
     }
     if (size == 0 || link->must_close) {

@@ -176,10 +176,7 @@ static size_t publisher_received(struct tcp_link *link, struct slice bytes)
     struct large_messages *clients = link->clients;
     struct redis_reply reply;
     size_t used = 0;
-    size_t size = 0;
-    while (clients->replies_left > 0 &&
-           redis_reply_decode_whole(slice_after(bytes, used), &reply, &size) == 0) {
-        used += size;
+    while (clients->replies_left > 0 && redis_reply_next_whole(bytes, &reply, &used) == 0) {
         clients->replies_left--;
     }
     if (used > 0 && clients->replies_left == 0) {

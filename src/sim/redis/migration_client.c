@@ -174,9 +174,9 @@ static size_t on_received(struct tcp_link *link, struct slice bytes)
     struct migration_client *client = link->clients;
     struct redis_reply reply;
     size_t used = 0;
-    for (size_t size; client->replies_left > 0; used += size) {
+    while (client->replies_left > 0) {
         const struct slice rest = slice_after(bytes, used);
-        if (redis_reply_decode_whole(rest, &reply, &size) != 0) {
+        if (redis_reply_next_whole(bytes, &reply, &used) != 0) {
             return used;
         }
         const size_t number = client->reply_count - client->replies_left--;

@@ -125,7 +125,7 @@ static size_t take_next(struct replica_client *client, struct slice bytes)
         client->step = client->file_left == 0 ? READS_STREAM : SKIPS_FILE;
     } else if (client->step == READS_STREAM) {
         struct redis_reply command;
-        const int err = redis_reply_decode_whole(bytes, &command, &size);
+        const int err = redis_reply_next_whole(bytes, &command, &size);
         if (err != KV_ERR_INCOMPLETE) {
             check_command(client, err == 0 ? slice_of(bytes.data, size) : bytes);
         }

@@ -1,6 +1,7 @@
 #include "sim/redis/replies.h"
 
 #include "kvapp/err.h"
+#include <stdarg.h>
 
 enum { LINE_MAX_SIZE = 4096 };
 
@@ -101,13 +102,20 @@ int redis_reply_next(struct slice bytes, struct redis_reply *ret_value, size_t *
     return err;
 }
 
-int redis_reply_decode_whole(struct slice bytes, struct redis_reply *ret_value, size_t *ret_size)
+struct redis_reply redis_reply_take(struct slice bytes, size_t *used)
+{
+    struct redis_reply value;
+    CHECK(redis_reply_next(bytes, &value, used) == 0);
+    return value;
+}
+
+int redis_reply_next_whole(struct slice bytes, struct redis_reply *ret_value, size_t *offset)
 {
     struct redis_reply first = {0};
-    size_t used = 0;
+    size_t used = *offset;
     for (int64_t left = 1; left > 0; left--) {
         struct redis_reply value;
-        const bool is_first = used == 0;
+        const bool is_first = used == *offset;
         const int err = redis_reply_next(bytes, &value, &used);
         if (err != 0) {
             return err;
@@ -117,7 +125,7 @@ int redis_reply_decode_whole(struct slice bytes, struct redis_reply *ret_value, 
         left += value.kind == '%' ? 2 * value.number : 0;
     }
     *ret_value = first;
-    *ret_size = used;
+    *offset = used;
     return 0;
 }
 
@@ -136,9 +144,25 @@ size_t redis_replies_decode(struct slice bytes, struct redis_reply *ret_values, 
 
 bool redis_reply_starts_with(const struct redis_reply *value, const char *word)
 {
-    size_t size = strlen(word);
+    const size_t size = strlen(word);
     return slice_has_prefix(value->text, slice_of_string(word)) &&
            (value->text.size == size || value->text.data[size] == ' ');
+}
+
+void redis_put_words(struct buf *words, const char *format, ...)
+{
+    struct buf text = {0};
+    va_list arguments;
+    va_start(arguments, format);
+    /* NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized) */
+    buf_vprint(&text, format, arguments);
+    va_end(arguments);
+    buf_put_u8(&text, '\0');
+    struct slice word;
+    for (const char *rest = (const char *)text.data; slice_next_word(&rest, &word);) {
+        buf_put_sized(words, word);
+    }
+    buf_done(&text);
 }
 
 void redis_request_encode(struct slice words, struct buf *out)

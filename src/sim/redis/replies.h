@@ -17,8 +17,11 @@ int redis_reply_decode(struct slice bytes, struct redis_reply *ret_value, size_t
 /* Decodes the value at *used and advances *used. Returns the same as redis_reply_decode. */
 int redis_reply_next(struct slice bytes, struct redis_reply *ret_value, size_t *used);
 
-/* Like redis_reply_decode, but the size includes all elements of an array. */
-int redis_reply_decode_whole(struct slice bytes, struct redis_reply *ret_value, size_t *ret_size);
+/* Like redis_reply_next, but also advances past all elements of an array. */
+int redis_reply_next_whole(struct slice bytes, struct redis_reply *ret_value, size_t *offset);
+
+/* Like redis_reply_next, for a value that is known to be complete. */
+struct redis_reply redis_reply_take(struct slice bytes, size_t *used);
 
 /* Decodes `count` values. An array header and each of its elements count as one value each. Returns
  * their total size, or 0 if the input is incomplete. */
@@ -26,6 +29,10 @@ size_t redis_replies_decode(struct slice bytes, struct redis_reply *ret_values, 
 
 /* Whether the text begins with this word. */
 bool redis_reply_starts_with(const struct redis_reply *value, const char *word);
+
+/* Formats a text, and appends each of its words with buf_put_sized. */
+__attribute__((format(printf, 2, 3))) void redis_put_words(struct buf *words, const char *format,
+                                                           ...);
 
 /* Appends a request. `words` were written with buf_put_sized. */
 void redis_request_encode(struct slice words, struct buf *out);

@@ -98,20 +98,18 @@ static size_t take_push(struct subscription_clients *clients, struct slice bytes
     struct redis_reply parts[1 + PARTS];
     size_t used = 0;
     for (size_t i = 0; i < 1 + PARTS; i++) {
-        size_t size = 0;
-        const int err = redis_reply_decode(slice_after(bytes, used), &parts[i], &size);
+        const int err = redis_reply_next(bytes, &parts[i], &used);
         if (err == KV_ERR_INCOMPLETE) {
             return 0;
         }
         if (err == 0 && i == 0 && redis_reply_starts_with(&parts[0], "CLUSTERDOWN")) {
-            return size; /* The server has not caught up, and closes the connection. */
+            return used; /* The server has not caught up, and closes the connection. */
         }
         if (err != 0 || (i == 0 && (parts[0].kind != '*' || parts[0].number != PARTS))) {
             simulation_fail(clients->simulation, "subscription", "a subscriber gets %.*s",
                             SLICE_ARGS(bytes));
             return 0;
         }
-        used += size;
     }
     if (!redis_reply_starts_with(&parts[1], "subscribe")) {
         take_message(clients, parts[PARTS].text);

@@ -232,7 +232,8 @@ static size_t worker_take(struct script_clients *clients, struct slice bytes)
     const enum expected_kind kind = clients->expected[clients->answered];
     const bool is_array = kind == EXPECT_EXEC && values[0].kind == '*';
     size = is_array ? redis_replies_decode(bytes, values, 3) : size;
-    if (values[0].kind == '%' && redis_reply_decode_whole(bytes, values, &size) != 0) {
+    size = values[0].kind == '%' ? 0 : size;
+    if (values[0].kind == '%' && redis_reply_next_whole(bytes, values, &size) != 0) {
         return 0; /* The rest of the reply to HELLO is still to come. */
     }
     if (values[0].kind == '-' && redis_reply_starts_with(&values[0], "UNKNOWN")) {

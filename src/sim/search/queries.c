@@ -46,7 +46,7 @@ static struct shelf_condition draw_condition(struct simulation *simulation, bool
 static void put_options(const struct shelf_query *query, struct buf *words)
 {
     if (query->form == SHELF_HYBRID) { /* With this scorer, all matches of the text tie. */
-        shelf_put_words(words,
+        redis_put_words(words,
                         "SCORER DOCSCORE VSIM @flat $point KNN 2 K %zu COMBINE RRF 4 CONSTANT 1 "
                         "WINDOW %d LOAD 2 @__key @size LIMIT 0 %d PARAMS 2 point",
                         query->limit, HYBRID_WINDOW, SHELF_KEYS);
@@ -54,17 +54,17 @@ static void put_options(const struct shelf_query *query, struct buf *words)
         return;
     }
     if (query->form == SHELF_AGGREGATED) {
-        shelf_put_words(words, "GROUPBY 0 REDUCE COUNT 0 AS count REDUCE SUM 1 @size AS sum");
+        redis_put_words(words, "GROUPBY 0 REDUCE COUNT 0 AS count REDUCE SUM 1 @size AS sum");
     } else {
-        shelf_put_words(words, "RETURN 1 size LIMIT 0 %zu", query->limit);
+        redis_put_words(words, "RETURN 1 size LIMIT 0 %zu", query->limit);
     }
     if (is_on_vectors(query)) {
-        shelf_put_words(words, "SORTBY distance PARAMS 2 point");
+        redis_put_words(words, "SORTBY distance PARAMS 2 point");
         shelf_put_vector(words, query->coordinate);
     } else if (query->form == SHELF_ASCENDING || query->form == SHELF_DESCENDING) {
-        shelf_put_words(words, "SORTBY size %s", query->form == SHELF_ASCENDING ? "ASC" : "DESC");
+        redis_put_words(words, "SORTBY size %s", query->form == SHELF_ASCENDING ? "ASC" : "DESC");
     }
-    shelf_put_words(words, "DIALECT 2");
+    redis_put_words(words, "DIALECT 2");
 }
 
 struct shelf_query shelf_query_draw(struct simulation *simulation, const struct shelf *shelf,
@@ -87,7 +87,7 @@ struct shelf_query shelf_query_draw(struct simulation *simulation, const struct 
         buf_print(&text, "=>[KNN %zu @%s $point AS distance]", query.limit,
                   query.form == SHELF_NEAREST ? "flat" : "graph");
     }
-    shelf_put_words(words,
+    redis_put_words(words,
                     query.form == SHELF_HYBRID       ? "FT.HYBRID %s SEARCH"
                     : query.form == SHELF_AGGREGATED ? "FT.AGGREGATE %s"
                                                      : "FT.SEARCH %s",

@@ -100,7 +100,7 @@ static void end_command(struct search_client *client)
 {
     const struct slice words = buf_slice(&client->words);
     if (client->form == SCRIPT) {
-        shelf_put_words(&client->request, "%zu", reader_count_sized(reader_of(words)));
+        redis_put_words(&client->request, "%zu", reader_count_sized(reader_of(words)));
         buf_append_slice(&client->request, words);
     } else {
         redis_request_encode(words, &client->request);
@@ -121,7 +121,7 @@ static uint64_t put_writes(struct search_client *client)
         shelf_put_write(simulation, newest_shelf(client->link.clients), &client->words);
         end_command(client);
     }
-    shelf_put_words(&client->words, "SET %s %" PRIu64, shelf_marks[client->link.number],
+    redis_put_words(&client->words, "SET %s %" PRIu64, shelf_marks[client->link.number],
                     ++client->mark);
     end_command(client);
     return client->mark;
@@ -131,9 +131,9 @@ static uint64_t put_writes(struct search_client *client)
 static void put_rollback(struct search_client *client)
 {
     (void)put_writes(client);
-    shelf_put_words(&client->words, "SADD " SHELF_PREFIX "set member");
+    redis_put_words(&client->words, "SADD " SHELF_PREFIX "set member");
     end_command(client);
-    shelf_put_words(&client->words, "SRANDMEMBER " SHELF_PREFIX "set -1000000000000");
+    redis_put_words(&client->words, "SRANDMEMBER " SHELF_PREFIX "set -1000000000000");
     end_command(client);
     client->part_count = 0;
 }
@@ -216,9 +216,9 @@ static void on_next(struct tcp_link *link)
     client->first_index = simulation->reference_log->committed_count;
     buf_clear(&client->request);
     if (client->form == SCRIPT) {
-        shelf_put_words(&client->request, "EVAL");
+        redis_put_words(&client->request, "EVAL");
         buf_put_sized(&client->request, slice_of_string(script));
-        shelf_put_words(&client->request, "0");
+        redis_put_words(&client->request, "0");
         put_commands(client);
         redis_request_encode(buf_slice(&client->request), &client->words);
         buf_move(&client->request, &client->words);
@@ -235,17 +235,15 @@ static void on_next(struct tcp_link *link)
 /* Returns an empty slice if that reply is not complete. */
 static struct slice reply_at(struct slice replies, size_t position)
 {
-    struct slice reply = {0};
-    struct reader rest_of_replies = reader_of(replies);
+    size_t begin = 0;
+    size_t end = 0;
     for (size_t i = 0; i <= position; i++) {
         struct redis_reply value;
-        size_t size = 0;
-        const int err = redis_reply_decode_whole(slice_of(rest_of_replies.at, rest_of_replies.left),
-                                                 &value, &size);
+        begin = end;
+        const int err = redis_reply_next_whole(replies, &value, &end);
         CHECK(err == 0 || err == KV_ERR_INCOMPLETE);
-        reply = reader_bytes(&rest_of_replies, err == 0 ? size : 0);
     }
-    return reply;
+    return slice_of(replies.data + begin, end - begin);
 }
 
 static bool begins_with(struct slice reply, const char *text)

@@ -62,10 +62,6 @@ bool shelf_mentions(struct slice text, const char *word);
 /* `shelf` is a recent state, which makes most writes succeed. */
 void shelf_put_write(struct simulation *simulation, const struct shelf *shelf, struct buf *words);
 
-/* Appends the words of a text, which are separated by spaces. */
-__attribute__((format(printf, 2, 3))) void shelf_put_words(struct buf *words, const char *format,
-                                                           ...);
-
 /* Appends the vector (coordinate, 1) as one word. */
 void shelf_put_vector(struct buf *words, int coordinate);
 

@@ -1,5 +1,6 @@
 /* Random writes to the shelf. No expression here draws twice, because compilers evaluate arguments
  * in different orders. */
+#include "sim/redis/replies.h"
 #include "sim/search/shelf.h"
 
 enum { TTL_MS_MAX = 4000, INVALID_PERCENT = 4 };
@@ -11,22 +12,6 @@ struct writer {
     enum shelf_type type;
     enum shelf_field field;
 };
-
-void shelf_put_words(struct buf *words, const char *format, ...)
-{
-    struct buf text = {0};
-    va_list arguments;
-    va_start(arguments, format);
-    /* NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized) */
-    buf_vprint(&text, format, arguments);
-    va_end(arguments);
-    buf_put_u8(&text, '\0');
-    struct slice word;
-    for (const char *rest = (const char *)text.data; slice_next_word(&rest, &word);) {
-        buf_put_sized(words, word);
-    }
-    buf_done(&text);
-}
 
 void shelf_put_vector(struct buf *words, int coordinate)
 {
@@ -79,7 +64,7 @@ static void put_value(const struct writer *writer, enum shelf_field field)
 static void put_document(const struct writer *writer)
 {
     struct buf json = {0};
-    shelf_put_words(writer->words, writer->type == SHELF_JSON ? "JSON.SET %s $" : "HSET %s",
+    redis_put_words(writer->words, writer->type == SHELF_JSON ? "JSON.SET %s $" : "HSET %s",
                     writer->key);
     for (enum shelf_field field = 0; field < SHELF_FIELDS; field++) {
         if (field != writer->field && simulation_chance(writer->simulation, 20)) {
@@ -89,7 +74,7 @@ static void put_document(const struct writer *writer)
             buf_print(&json, "%c\"%s\":", json.size == 0 ? '{' : ',', shelf_fields[field]);
             print_value(writer, field, &json);
         } else {
-            shelf_put_words(writer->words, "%s", shelf_fields[field]);
+            redis_put_words(writer->words, "%s", shelf_fields[field]);
             put_value(writer, field);
         }
     }
@@ -106,22 +91,22 @@ static void put_field_change(const struct writer *writer)
     const char *field = shelf_fields[writer->field];
     const unsigned choice = draw(writer, 5);
     if (choice == 0) {
-        shelf_put_words(writer->words, is_json ? "JSON.DEL %s $.%s" : "HDEL %s %s", writer->key,
+        redis_put_words(writer->words, is_json ? "JSON.DEL %s $.%s" : "HDEL %s %s", writer->key,
                         field);
     } else if (choice == 1) {
-        shelf_put_words(writer->words, is_json ? "JSON.NUMINCRBY %s $.size 1" : "HINCRBY %s size 1",
+        redis_put_words(writer->words, is_json ? "JSON.NUMINCRBY %s $.size 1" : "HINCRBY %s size 1",
                         writer->key);
     } else if (choice == 2 && is_json) {
-        shelf_put_words(writer->words, "JSON.CLEAR %s $.%s", writer->key,
+        redis_put_words(writer->words, "JSON.CLEAR %s $.%s", writer->key,
                         draw(writer, 2) == 0 ? "tags" : "size");
     } else if (choice <= 3 && !is_json) {
         const unsigned ttl_ms = (unsigned)simulation_draw_wide(writer->simulation, 1, TTL_MS_MAX);
-        shelf_put_words(writer->words,
+        redis_put_words(writer->words,
                         choice == 2 ? "HPEXPIRE %s %u FIELDS 1 %s"
                                     : "HPEXPIRE %s %u FIELDS 5 %s tags text size point",
                         writer->key, ttl_ms, field);
     } else {
-        shelf_put_words(writer->words, is_json ? "JSON.SET %s $.%s" : "HSET %s %s", writer->key,
+        redis_put_words(writer->words, is_json ? "JSON.SET %s $.%s" : "HSET %s %s", writer->key,
                         field);
         put_value(writer, writer->field);
     }
@@ -132,13 +117,13 @@ static void put_key_change(const struct writer *writer)
     const char *other = shelf_keys[draw(writer, SHELF_KEYS)];
     const unsigned choice = draw(writer, 8);
     if (choice < 4) {
-        shelf_put_words(writer->words, choice < 2 ? "RENAME %s %s" : "COPY %s %s REPLACE",
+        redis_put_words(writer->words, choice < 2 ? "RENAME %s %s" : "COPY %s %s REPLACE",
                         writer->key, other);
     } else if (choice < 6) {
-        shelf_put_words(writer->words, "PEXPIRE %s %u", writer->key,
+        redis_put_words(writer->words, "PEXPIRE %s %u", writer->key,
                         (unsigned)simulation_draw_wide(writer->simulation, 1, TTL_MS_MAX));
     } else {
-        shelf_put_words(writer->words, choice == 6 ? "DEL %s" : "SET %s string PX 1000",
+        redis_put_words(writer->words, choice == 6 ? "DEL %s" : "SET %s string PX 1000",
                         writer->key);
     }
 }
@@ -150,7 +135,7 @@ static void put_creation(const struct writer *writer)
     static const char vector[] = "6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2";
     const bool is_json = writer->type == SHELF_JSON;
     const char *root = is_json ? "$." : "";
-    shelf_put_words(writer->words,
+    redis_put_words(writer->words,
                     "FT.CREATE %s ON %s PREFIX 1 " SHELF_PREFIX "in: SCHEMA %s AS tags TAG "
                     "%stext AS text TEXT %ssize AS size NUMERIC%s %spoint AS flat VECTOR FLAT %s "
                     "%spoint AS graph VECTOR HNSW %s",
@@ -165,10 +150,10 @@ static void put_definition_change(const struct writer *writer, unsigned field_co
     if (field_count == 0) {
         put_creation(writer);
     } else if (field_count < SHELF_FIELDS) {
-        shelf_put_words(writer->words, "FT.ALTER %s SCHEMA ADD %srank AS rank NUMERIC", index,
+        redis_put_words(writer->words, "FT.ALTER %s SCHEMA ADD %srank AS rank NUMERIC", index,
                         writer->type == SHELF_JSON ? "$." : "");
     } else {
-        shelf_put_words(writer->words, "FT.DROPINDEX %s%s", index,
+        redis_put_words(writer->words, "FT.DROPINDEX %s%s", index,
                         draw(writer, 4) == 0 ? " DD" : "");
     }
 }

@@ -7,6 +7,7 @@
 
 #include "base/memory.h"
 #include "client/client.h"
+#include "sim/redis/replies.h"
 #include "store/commands/call.h"
 #include "store/slots/records.h"
 
@@ -83,8 +84,7 @@ static void send_request(struct assembler *assembler)
     buf_clear(arguments);
     buf_put_sized(arguments, slice_of_string(words[assembler->phase]));
     if (assembler->phase == ASSIGNING) {
-        const char digit = (char)('0' + assembler->shard);
-        buf_put_sized(arguments, slice_of(&digit, 1));
+        redis_put_words(arguments, "%u", assembler->shard);
         assembler->run->current[assembler->shard]->was_assigned = true;
     }
     if (assembler->phase != ASKING) {

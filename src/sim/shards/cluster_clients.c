@@ -37,16 +37,6 @@ static void fail(struct cluster_client *client, const char *property, const char
 
 /* ---- requests ---- */
 
-static void put_request(struct buf *out, const char *const *texts, size_t count)
-{
-    struct buf words = {0};
-    for (size_t i = 0; i < count; i++) {
-        buf_put_sized(&words, slice_of_string(texts[i]));
-    }
-    redis_request_encode(buf_slice(&words), out);
-    buf_done(&words);
-}
-
 static const struct key_request *add_request(struct cluster_client *client, unsigned shard,
                                              bool is_second, bool is_write)
 {
@@ -88,11 +78,14 @@ static void put_key_round(struct cluster_client *client, struct buf *out)
         const bool is_declared = client->round == SCRIPT;
         const struct key_request *request =
             add_request(client, draw_key_shard(client, is_declared ? 15 : 60), true, true);
-        const char *const words[] = {"EVAL",
-                                     is_declared ? "return redis.call('APPEND', KEYS[1], ARGV[1])"
-                                                 : "return redis.call('APPEND', ARGV[1], ARGV[2])",
-                                     is_declared ? "1" : "0", request->key, request->token};
-        put_request(out, words, sizeof words / sizeof words[0]);
+        struct buf words = {0};
+        redis_put_words(&words, "EVAL");
+        buf_put_sized(
+            &words, slice_of_string(is_declared ? "return redis.call('APPEND', KEYS[1], ARGV[1])"
+                                                : "return redis.call('APPEND', ARGV[1], ARGV[2])"));
+        redis_put_words(&words, "%d %s %s", is_declared, request->key, request->token);
+        redis_request_encode(buf_slice(&words), out);
+        buf_done(&words);
     }
 }
 
@@ -262,20 +255,13 @@ static void take_key_reply(struct cluster_client *client, const struct key_reque
     }
 }
 
-static struct redis_reply next_value(struct slice bytes, size_t *used)
-{
-    struct redis_reply value;
-    CHECK(redis_reply_next(bytes, &value, used) == 0);
-    return value;
-}
-
 static void take_transaction(struct cluster_client *client, struct slice bytes)
 {
     const bool is_spanning = client->requests[0].slot != client->requests[1].slot;
     struct redis_reply replies[4];
     size_t used = 0;
     for (size_t i = 0; i < 4; i++) {
-        replies[i] = next_value(bytes, &used);
+        replies[i] = redis_reply_take(bytes, &used);
     }
     for (size_t i = 0; i < 2; i++) {
         const struct key_request *request = &client->requests[i];
@@ -285,7 +271,7 @@ static void take_transaction(struct cluster_client *client, struct slice bytes)
             take_key_reply(client, request, &replies[1 + i]);
         } else {
             const struct redis_reply reply =
-                replies[3].kind == '*' ? next_value(bytes, &used) : replies[3];
+                replies[3].kind == '*' ? redis_reply_take(bytes, &used) : replies[3];
             /* EXEC's redirection names only one of two slots. */
             if (is_spanning && is_refusal(&reply)) {
                 keys_refused(client->run, request, reply.text);
@@ -306,11 +292,9 @@ static int64_t take_range(struct cluster_client *client, struct slice bytes, siz
 {
     struct redis_reply range;
     struct redis_reply values[6]; /* the range, its slots, and its master with host and port */
-    size_t size = 0;
-    const struct slice rest = slice_of(bytes.data + *used, bytes.size - *used);
-    CHECK(redis_reply_decode_whole(rest, &range, &size) == 0);
-    *used += size;
-    if (redis_replies_decode(slice_of(rest.data, size), values, 6) == 0 ||
+    const size_t begin = *used;
+    CHECK(redis_reply_next_whole(bytes, &range, used) == 0);
+    if (redis_replies_decode(slice_of(bytes.data + begin, *used - begin), values, 6) == 0 ||
         values[1].number != expected || values[2].number < expected || values[2].number >= SLOTS) {
         return 0;
     }
@@ -331,7 +315,7 @@ static int64_t take_range(struct cluster_client *client, struct slice bytes, siz
 static void take_map(struct cluster_client *client, struct slice bytes)
 {
     size_t used = 0;
-    const struct redis_reply ranges = next_value(bytes, &used);
+    const struct redis_reply ranges = redis_reply_take(bytes, &used);
     int64_t end = 0;
     for (int64_t i = 0; ranges.kind == '*' && i < ranges.number && (i == 0 || end > 0); i++) {
         end = take_range(client, bytes, &used, end);
@@ -366,11 +350,9 @@ static size_t on_received(struct tcp_link *link, struct slice bytes)
     struct redis_reply replies[PIPELINE_MAX] = {0};
     size_t used = 0;
     for (size_t i = 0; i < client->reply_count; i++) {
-        size_t size = 0;
-        if (redis_reply_decode_whole(slice_after(bytes, used), &replies[i], &size) != 0) {
+        if (redis_reply_next_whole(bytes, &replies[i], &used) != 0) {
             return 0;
         }
-        used += size;
     }
     if (client->round == TRANSACTION) {
         take_transaction(client, bytes);

@@ -110,20 +110,13 @@ static void on_lost(struct tcp_link *link)
 
 /* ---- replies ---- */
 
-static struct redis_reply next_value(struct slice bytes, size_t *used)
-{
-    struct redis_reply value;
-    CHECK(redis_reply_next(bytes, &value, used) == 0);
-    return value;
-}
-
 /* Takes a list of names and values. Returns the value of "n", and sets the key if it has one. */
 static uint64_t take_fields(struct slice bytes, size_t *used, struct slice *key)
 {
     uint64_t count = 0;
-    for (int64_t left = next_value(bytes, used).number / 2; left > 0; left--) {
-        const struct slice name = next_value(bytes, used).text;
-        const struct slice value = next_value(bytes, used).text;
+    for (int64_t left = redis_reply_take(bytes, used).number / 2; left > 0; left--) {
+        const struct slice name = redis_reply_take(bytes, used).text;
+        const struct slice value = redis_reply_take(bytes, used).text;
         if (slice_is_word(name, "__key")) {
             *key = value;
         } else {
@@ -148,8 +141,8 @@ static void check_sum(struct sharded *run, const struct searcher *searcher, stru
 {
     size_t used = 0;
     struct slice key;
-    const bool has_row = next_value(bytes, &used).number > 1;
-    (void)next_value(bytes, &used);
+    const bool has_row = redis_reply_take(bytes, &used).number > 1;
+    (void)redis_reply_take(bytes, &used);
     uint64_t sum_min = 0;
     uint64_t sum_max = 0;
     for (size_t i = 0; i < DOCUMENTS; i++) {
@@ -166,14 +159,14 @@ static void check_rows(struct sharded *run, const struct searcher *searcher, str
     uint64_t counts[DOCUMENTS] = {0};
     size_t used = 0;
     const int64_t values_per_row = searcher->round == ROWS ? 1 : searcher->round == SEARCH ? 2 : 3;
-    const int64_t row_count = (next_value(bytes, &used).number - 1) / values_per_row;
-    if (next_value(bytes, &used).number != row_count) {
+    const int64_t row_count = (redis_reply_take(bytes, &used).number - 1) / values_per_row;
+    if (redis_reply_take(bytes, &used).number != row_count) {
         simulation_fail(&run->simulation, "search", "a total differs from the number of results");
     }
     for (int64_t row = 0; row < row_count; row++) {
-        struct slice key = searcher->round == ROWS ? bytes : next_value(bytes, &used).text;
+        struct slice key = searcher->round == ROWS ? bytes : redis_reply_take(bytes, &used).text;
         if (searcher->round == SCORED_SEARCH) {
-            (void)next_value(bytes, &used);
+            (void)redis_reply_take(bytes, &used);
         }
         const uint64_t count = take_fields(bytes, &used, &key);
         uint64_t document;
@@ -214,7 +207,7 @@ static size_t on_received(struct tcp_link *link, struct slice bytes)
     struct searchers *all = run->searchers;
     struct redis_reply reply;
     size_t size = 0;
-    if (redis_reply_decode_whole(bytes, &reply, &size) != 0) {
+    if (redis_reply_next_whole(bytes, &reply, &size) != 0) {
         return 0;
     }
     SIMULATION_TRACE(&run->simulation, "clients", "searcher %zu, round %d at %s: %c%.*s",

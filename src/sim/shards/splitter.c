@@ -7,6 +7,7 @@
 
 #include "base/memory.h"
 #include "client/client.h"
+#include "sim/redis/replies.h"
 #include "store/commands/call.h"
 #include "store/encoding/reply_value.h"
 #include "store/encoding/shard_split.h"
@@ -154,9 +155,7 @@ static void send_request(struct splitter *splitter)
     buf_put_sized(arguments, slice_of_string(words[splitter->phase]));
     if (splitter->phase == PREPARING || splitter->phase == SPLITTING) {
         struct buf bytes = {0};
-        buf_print(&bytes, "%" PRIu64, splitter->plan.ticket);
-        buf_put_sized(arguments, buf_slice(&bytes));
-        buf_clear(&bytes);
+        redis_put_words(arguments, "%" PRIu64, splitter->plan.ticket);
         shard_directory_encode(
             splitter->phase == PREPARING ? &splitter->plan.before : &splitter->plan.after, &bytes);
         buf_put_sized(arguments, buf_slice(&bytes));

@@ -33,12 +33,8 @@ void subscribers_put_publish(struct sharded *run, unsigned shard, struct buf *wo
 {
     struct buf *messages = &run->subscribers->messages;
     const struct message message = {.shard = shard, .step = run->simulation.step};
-    char text[32];
-    (void)snprintf(text, sizeof text, "%zu", messages->size / sizeof message);
+    redis_put_words(words, "PUBLISH news %zu", messages->size / sizeof message);
     buf_append(messages, &message, sizeof message);
-    buf_put_sized(words, slice_of_string("PUBLISH"));
-    buf_put_sized(words, slice_of_string("news"));
-    buf_put_sized(words, slice_of_string(text));
 }
 
 static void take_message(struct subscriber *subscriber, struct slice text)

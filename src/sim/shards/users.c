@@ -6,6 +6,7 @@
 #include "sim/shards/run.h"
 
 #include "base/memory.h"
+#include "sim/redis/replies.h"
 #include "store/values/map.h"
 
 #include <inttypes.h>
@@ -42,13 +43,6 @@ struct users {
     uint64_t seen[SIMULATED_SHARDS_MAX]; /* the same for those that a shard has ever had */
     uint64_t configured_step; /* when the newest acknowledged CONFIG SET began; 0: there is none */
 };
-
-static void put_words(struct buf *words, const char *text)
-{
-    for (struct slice word; slice_next_word(&text, &word);) {
-        buf_put_sized(words, word);
-    }
-}
 
 static void put_large_rules(struct buf *words)
 {
@@ -99,7 +93,7 @@ size_t users_begin(struct sharded *run, bool may_configure, struct buf *words)
         (void)snprintf(text, sizeof text, "acl %s user%02u",
                        change->kind == CREATE ? "setuser" : "deluser", change->user);
     }
-    put_words(words, text);
+    redis_put_words(words, "%s", text);
     if (is_large && change->kind == CREATE) {
         put_large_rules(words);
     }

@@ -56,17 +56,10 @@ __attribute__((format(printf, 2, 3))) static void add(struct collection_request 
     const int size = vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
     CHECK(size > 0 && (size_t)size < sizeof text);
-    const struct resp_writer writer = {.out = &request->bytes, .version = 2};
-    size_t count = 1;
-    for (const char *at = text; *at != '\0'; at++) {
-        count += *at == ' ';
-    }
-    resp_array(&writer, count);
-    for (const char *at = text; count > 0; count--) {
-        const size_t length = strcspn(at, " ");
-        resp_bulk(&writer, slice_of(at, length));
-        at += length + 1;
-    }
+    struct buf words = {0};
+    redis_put_words(&words, "%s", text);
+    redis_request_encode(buf_slice(&words), &request->bytes);
+    buf_done(&words);
     request->reply_count++;
 }
 
@@ -404,25 +397,19 @@ static void render(struct slice values, struct buf *out)
             buf_append(out, "*-1\r\n", 5);
             break;
         case VALUE_INTEGER:
-            (void)snprintf(text, sizeof text, ":%" PRId64 "\r\n", value.integer);
-            buf_append_slice(out, slice_of_string(text));
+            buf_print(out, ":%" PRId64 "\r\n", value.integer);
             break;
         case VALUE_DOUBLE:
             (void)snprintf(text, sizeof text, "%" PRId64, (int64_t)value.number);
             value.bytes = slice_of_string(text);
             /* fall through */
-        case VALUE_BYTES: {
-            char size[32];
-            (void)snprintf(size, sizeof size, "$%zu\r\n", value.bytes.size);
-            buf_append_slice(out, slice_of_string(size));
+        case VALUE_BYTES:
+            buf_print(out, "$%zu\r\n", value.bytes.size);
             buf_append_slice(out, value.bytes);
             buf_append(out, "\r\n", 2);
             break;
-        }
         default:
-            (void)snprintf(text, sizeof text, "*%" PRId64 "\r\n",
-                           is_map ? 2 * value.integer : value.integer);
-            buf_append_slice(out, slice_of_string(text));
+            buf_print(out, "*%" PRId64 "\r\n", is_map ? 2 * value.integer : value.integer);
             break;
         }
     }
@@ -474,9 +461,7 @@ static uint64_t request_of(const struct command *command)
 static void render_batch(struct slice replies, struct buf *out)
 {
     struct reader reader = reader_of(replies);
-    char text[24];
-    (void)snprintf(text, sizeof text, "*%zu\r\n", reader_count_sized(reader));
-    buf_append_slice(out, slice_of_string(text));
+    buf_print(out, "*%zu\r\n", reader_count_sized(reader));
     while (reader.left > 0) {
         struct reply one;
         CHECK(reply_decode(reader_sized(&reader), &one) == 0);

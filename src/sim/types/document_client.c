@@ -189,12 +189,13 @@ static size_t on_received(struct tcp_link *link, struct slice bytes)
     struct document_client *client = link->clients;
     struct redis_reply last = {0};
     size_t used = 0;
-    size_t size = 0;
+    size_t begin = 0; /* of the last reply */
     if (client->reply_count == 0 || link->must_close) {
         return bytes.size;
     }
-    for (size_t i = 0; i < client->reply_count; i++, used += size) {
-        const int err = redis_reply_decode_whole(slice_after(bytes, used), &last, &size);
+    for (size_t i = 0; i < client->reply_count; i++) {
+        begin = used;
+        const int err = redis_reply_next_whole(bytes, &last, &used);
         if (err == KV_ERR_INCOMPLETE) {
             return 0;
         }
@@ -206,7 +207,7 @@ static size_t on_received(struct tcp_link *link, struct slice bytes)
         return used;
     }
     if (client->has_selected) {
-        check_transaction(client, slice_of(bytes.data + used - size, size));
+        check_transaction(client, slice_of(bytes.data + begin, used - begin));
     }
     client->has_selected = true;
     client->reply_count = 0;

@@ -64,21 +64,13 @@ static void put_word(const struct job_client *client, struct slice word, struct 
     }
 }
 
-/* Removes the next word from the text, and the separator after it. */
-static struct slice take_word(const char **text)
-{
-    const struct slice word = slice_of(*text, strcspn(*text, " "));
-    *text += word.size + ((*text)[word.size] != '\0');
-    return word;
-}
-
 static void put_request(const struct job_client *client, const char *text, struct buf *out)
 {
     struct buf words = {0};
     struct buf word = {0};
-    while (*text != '\0') {
+    for (struct slice pattern; slice_next_word(&text, &pattern);) {
         buf_clear(&word);
-        put_word(client, take_word(&text), &word);
+        put_word(client, pattern, &word);
         buf_put_sized(&words, buf_slice(&word));
     }
     redis_request_encode(buf_slice(&words), out);
@@ -144,11 +136,12 @@ static void check_replies(struct job_client *client, struct slice replies)
     struct simulation *simulation = client->link.simulation;
     const struct job_step *step = &steps[client->step];
     struct buf wanted = {0};
-    for (const char *text = step->replies; *text != '\0';) {
-        if (*text == '@') {
+    const char *text = step->replies;
+    for (struct slice word; slice_next_word(&text, &word);) {
+        if (word.data[0] == '@') {
             buf_print(&wanted, "$%zu\r\n", client->job.size);
         }
-        put_word(client, take_word(&text), &wanted);
+        put_word(client, word, &wanted);
         buf_append(&wanted, "\r\n", 2);
     }
     if (!slice_equal(replies, buf_slice(&wanted))) {
@@ -170,14 +163,12 @@ static size_t on_received(struct tcp_link *link, struct slice bytes)
     bool has_error = false;
     size_t used = 0;
     for (size_t i = 0; i < client->reply_count; i++) {
-        size_t size = 0;
-        const int err = redis_reply_decode_whole(slice_after(bytes, used), &last, &size);
+        const int err = redis_reply_next_whole(bytes, &last, &used);
         if (err == KV_ERR_INCOMPLETE) {
             return 0;
         }
         CHECK(err == 0);
         has_error = has_error || last.kind == '-';
-        used += size;
     }
     if (client->reply_count == 0 || link->must_close) {
         return bytes.size;
