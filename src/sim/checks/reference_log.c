@@ -56,6 +56,12 @@ const struct record *reference_log_find(const struct reference_log *log, uint64_
     return record;
 }
 
+bool record_command(const struct record *record, struct command *ret_command)
+{
+    const struct slice command = entry_command(record->entry.kind, record->entry.payload);
+    return command_decode(command, ret_command) == 0;
+}
+
 static struct record *add_record(struct reference_log *log, const struct entry *entry,
                                  struct slice encoded)
 {
@@ -63,8 +69,8 @@ static struct record *add_record(struct reference_log *log, const struct entry *
     memcpy(record + 1, encoded.data, encoded.size);
     record->index = entry->index;
     record->term = entry->term;
-    record->checksum = get_u64(encoded.data);
     record->encoded = slice_of(record + 1, encoded.size);
+    CHECK(entry_decode(record->encoded, &record->entry, &(size_t){0}) == 0);
     if (entry->kind == ENTRY_MEMBERSHIP) {
         record->membership = arena_new(&log->simulation->arena, 1, sizeof *record->membership);
         CHECK(membership_decode(entry->payload, record->membership) == 0);
@@ -98,7 +104,7 @@ const struct record *reference_log_add(struct reference_log *log, struct slice e
                            reference_log_find(log, index - 1, previous_term), entry.time_ms, who);
         return record;
     }
-    if (known->checksum != get_u64(encoded.data) || !slice_equal(known->encoded, encoded)) {
+    if (!slice_equal(known->encoded, encoded)) {
         simulation_fail(simulation, "log-matching",
                         "%s has an entry %" PRIu64 ":%" PRIu64
                         " that differs from another server's",
@@ -131,9 +137,7 @@ static void check_expired(const struct reference_log *log, const struct record *
 static void apply(struct reference_log *log, struct committed *committed)
 {
     const struct record *record = committed->record;
-    struct entry entry;
-    size_t size = 0;
-    CHECK(entry_decode(record->encoded, &entry, &size) == 0);
+    const struct entry entry = record->entry;
     struct slice command =
         committed->is_void ? slice_of(NULL, 0) : entry_command(entry.kind, entry.payload);
     struct reply reply;
@@ -216,11 +220,8 @@ static void note_change(struct reference_log *log, const struct record *record,
 
 static void note_decision(struct reference_log *log, const struct record *record)
 {
-    struct entry entry;
     struct decision decision;
-    size_t size = 0;
-    CHECK(entry_decode(record->encoded, &entry, &size) == 0);
-    CHECK(decision_decode(entry.payload, entry.index, &decision) == 0);
+    CHECK(decision_decode(record->entry.payload, record->index, &decision) == 0);
     crash_faults_decided(log->simulation->crashes, &decision);
     for (size_t i = 0; decision.kind == DECISION_VOID && i < decision.range_count; i++) {
         for (uint64_t index = decision.ranges[i].first; index <= decision.ranges[i].last; index++) {
@@ -255,7 +256,7 @@ void reference_log_commit(struct reference_log *log, const struct record *record
         note_change(log, record, by);
         log->membership = record;
     }
-    if (record->encoded.data[ENTRY_KIND_OFFSET] == ENTRY_DECISION) {
+    if (record->entry.kind == ENTRY_DECISION) {
         note_decision(log, record);
     }
     reference_log_catch_up(log);
@@ -275,8 +276,7 @@ struct slice reference_log_membership_at(const struct reference_log *log, uint64
     for (; index > 0; index--) {
         const struct record *record = log->committed[index].record;
         if (record->membership != NULL) {
-            return slice_of(record->encoded.data + ENTRY_HEADER_SIZE,
-                            get_u32(record->encoded.data + ENTRY_SIZE_OFFSET));
+            return record->entry.payload;
         }
     }
     return slice_of(NULL, 0);

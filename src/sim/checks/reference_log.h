@@ -7,6 +7,7 @@
 #define SIM_CHECKS_REFERENCE_LOG_H
 
 #include "kvapp/raft.h"
+#include "log/entry.h"
 #include "sim/faults/clocks.h"
 #include "sim/model/model.h"
 #include "sim/run.h"
@@ -20,11 +21,11 @@ struct record {
     uint64_t index;
     uint64_t term;
     uint64_t previous_term;
-    uint64_t checksum;
     /* the membership in the entry; NULL if the entry has none */
     struct raft_membership *membership;
     struct stamp stamp;
     struct slice encoded; /* valid as long as the reference log */
+    struct entry entry;   /* points into `encoded` */
 };
 
 struct committed {
@@ -91,5 +92,8 @@ struct slice reference_log_membership_at(const struct reference_log *log, uint64
 
 /* Returns a pointer to the term's slot in `leaders`, which is valid until the next call. */
 size_t *reference_log_leader(struct reference_log *log, uint64_t term);
+
+/* Returns false if the entry has no valid command. */
+bool record_command(const struct record *record, struct command *ret_command);
 
 #endif

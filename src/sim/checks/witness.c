@@ -21,7 +21,7 @@ void witness_check_entry(struct simulation *simulation, const struct server *ser
                          const struct record *record)
 {
     const struct raft *raft = server->node->core.raft;
-    const uint8_t kind = record->encoded.data[ENTRY_KIND_OFFSET];
+    const uint8_t kind = record->entry.kind;
     if (server->is_witness && raft_role(raft) == RAFT_LEADER && record->term == raft_term(raft) &&
         kind != ENTRY_NOOP && kind != ENTRY_MEMBERSHIP) {
         simulation_fail(simulation, "witness", "%s, a witness, logs entry %" PRIu64 " of kind %u",

@@ -161,16 +161,6 @@ static uint64_t lost_before(const struct clocks *clocks, const struct record *re
     return wrong ? stamp->true_us - 1000 * stamp->time_ms : begun_us;
 }
 
-static bool is_of_script(const struct simulation *simulation, const struct record *record)
-{
-    struct entry entry;
-    size_t size = 0;
-    struct command command;
-    CHECK(entry_decode(record->encoded, &entry, &size) == 0);
-    return command_decode(entry_command(entry.kind, entry.payload), &command) == 0 &&
-           clients_scripted(simulation, &command);
-}
-
 void clocks_check_entry(struct clocks *clocks, struct record *record, const struct record *previous,
                         uint64_t time_ms, const char *who)
 {
@@ -178,7 +168,9 @@ void clocks_check_entry(struct clocks *clocks, struct record *record, const stru
     count(clocks);
     record->stamp = stamp_now(clocks, time_ms);
     record->stamp.leaderless_us = lost_before(clocks, record, previous);
-    record->stamp.is_begin = is_of_script(simulation, record);
+    struct command command;
+    record->stamp.is_begin =
+        record_command(record, &command) && clients_scripted(simulation, &command);
     if (record->membership != NULL && !quorums_tolerates(record->membership, clocks->jumped)) {
         clocks->majority_jumped = true;
     }

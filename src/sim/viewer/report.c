@@ -166,13 +166,8 @@ static void on_line(void *context, enum trace_level level, const char *line)
 /* Returns the label of an entry, which may be in `text`. */
 static const char *describe(const struct record *record, char text[LABEL_SIZE])
 {
-    struct entry entry;
     struct command command;
-    size_t size = 0;
-    if (record->encoded.size == 0 || entry_decode(record->encoded, &entry, &size) != 0) {
-        return "?";
-    }
-    switch (entry.kind) {
+    switch (record->entry.kind) {
     case ENTRY_NOOP:
         return "no-op";
     case ENTRY_MEMBERSHIP:
@@ -182,7 +177,7 @@ static const char *describe(const struct record *record, char text[LABEL_SIZE])
     default:
         break;
     }
-    if (command_decode(entry_command(entry.kind, entry.payload), &command) != 0) {
+    if (!record_command(record, &command)) {
         return "a command";
     }
     const struct slice key = command.key;

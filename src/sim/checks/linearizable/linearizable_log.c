@@ -151,15 +151,9 @@ static void check_page(struct simulation *simulation, const struct operation_not
 static bool same_command(const struct simulation *simulation, const struct operation_note *note,
                          const struct record *record)
 {
-    struct entry entry;
-    size_t size = 0;
     struct command command;
-    if (entry_decode(record->encoded, &entry, &size) != 0 ||
-        command_decode(entry_command(entry.kind, entry.payload), &command) != 0) {
-        return false;
-    }
     const struct workload *workload = simulation->workload;
-    return command.operation == note->operation &&
+    return record_command(record, &command) && command.operation == note->operation &&
            slice_equal(command.key, workload_key(workload, note->key)) &&
            command.has_expected == note->has_expected &&
            command.expected_revision == note->expected_revision &&
