@@ -26,7 +26,6 @@
 
 enum {
     MS_US = 1000,
-    SECOND_US = 1000 * MS_US,
     MACHINES_MAX = 5,
     WRITES_MAX = 512,
     TICK_US = 20 * MS_US, /* between two requests of the administrator */

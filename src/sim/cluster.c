@@ -439,6 +439,20 @@ uint64_t cluster_election_us(const struct cluster *cluster)
     return (uint64_t)cluster->timing.election_max_ms * 1000;
 }
 
+struct server *cluster_draw_server(struct cluster *cluster)
+{
+    return &cluster->servers[simulation_draw(cluster->simulation, 0, cluster->count - 1)];
+}
+
+uint64_t cluster_start_count(const struct cluster *cluster)
+{
+    uint64_t count = 0;
+    for (size_t i = 0; i < cluster->count; i++) {
+        count += cluster->servers[i].starts;
+    }
+    return count;
+}
+
 /* ---- creation and end ---- */
 
 /* Derives the cluster's configuration from the seed: the server count, timeouts and sizes. */

@@ -88,4 +88,9 @@ struct server *cluster_leader(struct cluster *cluster);
 struct server *cluster_raft_leader(struct cluster *cluster);
 uint64_t cluster_election_us(const struct cluster *cluster);
 
+struct server *cluster_draw_server(struct cluster *cluster);
+
+/* Returns how often the servers have started, in total. */
+uint64_t cluster_start_count(const struct cluster *cluster);
+
 #endif

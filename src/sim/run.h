@@ -24,6 +24,8 @@ struct operators;
 struct service;
 struct workload;
 
+enum { SECOND_US = 1000 * 1000 };
+
 struct simulation {
     const struct simulation_options *options;
     struct simulation_result *result;
@@ -90,6 +92,7 @@ void simulation_end(struct simulation *simulation);
 
 /* Runs the simulation until `until_us`, or until a check fails. */
 void simulation_advance(struct simulation *simulation, uint64_t until_us);
+void simulation_advance_by(struct simulation *simulation, uint64_t us);
 
 /* Prints a line of the trace. */
 __attribute__((format(printf, 3, 4))) void

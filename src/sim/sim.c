@@ -198,6 +198,11 @@ void simulation_advance(struct simulation *simulation, uint64_t until_us)
     }
 }
 
+void simulation_advance_by(struct simulation *simulation, uint64_t us)
+{
+    simulation_advance(simulation, sim_world_now(simulation->world) + us);
+}
+
 /* Ends all faults. The servers must then recover, unless too many disks are damaged. */
 static void heal(struct simulation *simulation, const struct client_group *exclusive)
 {
@@ -205,7 +210,7 @@ static void heal(struct simulation *simulation, const struct client_group *exclu
     faults_heal(simulation->faults);
     memory_faults_heal(simulation->memory);
     if (simulation->options->beyond) {
-        simulation_advance(simulation, sim_world_now(simulation->world) + BEYOND_US);
+        simulation_advance_by(simulation, BEYOND_US);
     } else if (exclusive != NULL) {
         exclusive->kind->recover(exclusive->state);
     } else {

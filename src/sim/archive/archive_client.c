@@ -24,7 +24,6 @@ enum {
      * multiple of this period, so the archiver meets them all. */
     SEEDS_PERIOD = 5,
     SEEDS_ARCHIVED = 3,
-    SECOND_US = 1000 * 1000,
     PAUSE_US_MAX = 5 * SECOND_US,
     AWAY_US_MAX = 20 * SECOND_US,
     AWAY_PERCENT = 5,
@@ -276,7 +275,7 @@ static void run_last_round(struct archive_client *archiver)
     (void)io_run(archiver->process.io, 0);
     begin_round(archiver);
     while (archiver->is_in_round && !simulation_failed(simulation)) {
-        simulation_advance(simulation, sim_world_now(simulation->world) + STEP_US);
+        simulation_advance_by(simulation, STEP_US);
     }
     if (archiver->status != 0 && archiver->status != KV_ERR_NOT_FOUND) {
         simulation_fail(simulation, "liveness", "the archiver gets %s after the last fault",

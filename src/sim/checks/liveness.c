@@ -461,7 +461,7 @@ void liveness_check(struct simulation *simulation)
         report_unsettled(simulation);
         return;
     }
-    simulation_advance(simulation, sim_world_now(simulation->world) + election_us);
+    simulation_advance_by(simulation, election_us);
     if (has_leader(simulation)) {
         clocks_check_end(simulation->clocks, cluster_leader(cluster));
     }

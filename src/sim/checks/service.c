@@ -295,7 +295,7 @@ void service_check_recovery(struct service *service)
         if (defect == NULL) {
             i++;
         } else if (probes++ < RECOVERY_PROBES) {
-            simulation_advance(simulation, sim_world_now(simulation->world) + PROBE_US);
+            simulation_advance_by(simulation, PROBE_US);
         } else {
             simulation_fail(simulation, "recovery", "%s is not healthy after the last fault: %s",
                             server->name, defect);

@@ -1,6 +1,7 @@
 #include "sim/cli/sim.h"
 
 #include "base/number.h"
+#include "config/program/clock.h"
 
 #include <inttypes.h>
 #include <malloc.h>
@@ -139,10 +140,7 @@ static const char *fill_plan(const struct options *options, struct sim_plan *pla
         return valid ? NULL : "--seeds must be two numbers, such as 1..100";
     }
     /* Start at a new seed that depends on the time, but is not too long to type. */
-    struct timespec now;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    plan->first =
-        ((uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000) % 1000000000 * 1000;
+    plan->first = clock_wall_ms() % 1000000000 * 1000;
     plan->seconds = plan->seconds == 0 ? SECONDS_DEFAULT : plan->seconds;
     return NULL;
 }

@@ -1,6 +1,7 @@
 #include "sim/cli/sim.h"
 
 #include "base/limits.h"
+#include "config/program/clock.h"
 
 #include <inttypes.h>
 #include <time.h>
@@ -10,9 +11,7 @@ enum { LOGGED_PROGRESS_S = 60 };
 
 double sim_clock(void)
 {
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
+    return (double)clock_now_ns() / 1e9;
 }
 
 void sim_add(struct sim_totals *totals, const struct simulation_result *result)

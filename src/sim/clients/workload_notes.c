@@ -2,6 +2,7 @@
 #include "sim/clients/workload.h"
 
 #include "base/memory.h"
+#include "base/number.h"
 #include "store/encoding/command_row.h"
 
 #include <inttypes.h>
@@ -28,22 +29,11 @@ static void count_outcome(struct simulation *simulation, const struct operation_
     if (note->outcome == OUTCOME_OK) {
         simulation->result->answered++;
     }
-    switch (note->status) {
-    case KV_ERR_CONDITION:
-        simulation_reached(simulation, REACHED_CONDITION);
-        break;
-    case KV_ERR_OUTCOME_UNKNOWN:
-        simulation_reached(simulation, REACHED_OUTCOME_UNKNOWN);
-        break;
-    case KV_ERR_FULL:
-        simulation_reached(simulation, REACHED_PUT_REFUSED);
-        break;
-    case KV_ERR_TIMEOUT:
-        simulation_reached(simulation, REACHED_TIMEOUT);
-        break;
-    default:
-        break;
-    }
+    uint64_t *reached = simulation->result->reached;
+    reached[REACHED_CONDITION] += note->status == KV_ERR_CONDITION;
+    reached[REACHED_OUTCOME_UNKNOWN] += note->status == KV_ERR_OUTCOME_UNKNOWN;
+    reached[REACHED_PUT_REFUSED] += note->status == KV_ERR_FULL;
+    reached[REACHED_TIMEOUT] += note->status == KV_ERR_TIMEOUT;
 }
 
 void workload_end(struct workload *workload, struct operation_note *note, enum outcome outcome,
@@ -98,14 +88,8 @@ uint64_t workload_writer(const struct workload *workload, struct slice value)
 
 uint64_t workload_number(struct slice value)
 {
-    uint64_t number = 0;
-    for (size_t i = 0; i < value.size && value.size < 20; i++) {
-        if (value.data[i] < '0' || value.data[i] > '9') {
-            return 0;
-        }
-        number = number * 10 + (uint64_t)(value.data[i] - '0');
-    }
-    return number;
+    uint64_t number;
+    return value.size < 20 && number_parse_digits(value, &number) ? number : 0;
 }
 
 void workload_put_piece(struct buf *value, uint64_t number)

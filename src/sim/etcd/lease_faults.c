@@ -9,7 +9,7 @@
 #include "sim/cluster.h"
 #include "sim/faults/faults.h"
 
-enum { SECOND_US = 1000 * 1000, TICK_MS = 100, WATCH_US = 500, MOVE_TARGET = 1 };
+enum { TICK_MS = 100, WATCH_US = 500, MOVE_TARGET = 1 };
 
 /* ---- stalls ---- */
 
@@ -120,9 +120,7 @@ static void next_transfer(struct tcp_link *link)
     }
     sim_world_schedule_in(simulation->world, &link->next,
                           simulation_draw(simulation, SECOND_US / 10, 3 * SECOND_US));
-    const struct server *target =
-        &simulation->cluster
-             ->servers[simulation_draw(simulation, 0, simulation->cluster->count - 1)];
+    const struct server *target = cluster_draw_server(simulation->cluster);
     if (faults->transfer.is_open) {
         tcp_link_close(link);
     } else if (!link->must_close && target->node != NULL &&

@@ -133,11 +133,7 @@ static void check_state(void *state, uint64_t index)
 /* Counts the events after which a leader may not know which leases were renewed. */
 static uint64_t count_disruptions(const struct simulation *simulation)
 {
-    uint64_t count = simulation->reference_log->membership->index;
-    for (size_t i = 0; i < simulation->cluster->count; i++) {
-        count += simulation->cluster->servers[i].starts;
-    }
-    return count;
+    return simulation->reference_log->membership->index + cluster_start_count(simulation->cluster);
 }
 
 /* Whether all members run, follow this leader, have space, and have applied this entry. */

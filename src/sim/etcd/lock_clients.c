@@ -97,15 +97,6 @@ struct lock_clients {
     int64_t revision; /* the newest one in any response */
 };
 
-static uint64_t start_count(const struct cluster *cluster)
-{
-    uint64_t count = 0;
-    for (size_t i = 0; i < cluster->count; i++) {
-        count += cluster->servers[i].starts;
-    }
-    return count;
-}
-
 /* ---- requests ---- */
 
 static void put_text(struct buf *out, uint32_t field, const char *text)
@@ -262,7 +253,8 @@ static enum action check_lock(struct lock_client *client)
     if (place == PLACE_NONE) {
         return CHECK_LEASE;
     }
-    if (client->action == CHECK_HELD && start_count(simulation->cluster) != client->won_starts) {
+    if (client->action == CHECK_HELD &&
+        cluster_start_count(simulation->cluster) != client->won_starts) {
         simulation_reached(simulation, REACHED_ETCD_LOCK_KEPT);
     }
     return simulation_chance(simulation, 75) && !simulation->workload->quiet ? CHECK_HELD : UNLOCK;
@@ -285,7 +277,7 @@ static enum action after_response(struct lock_client *client)
     case LOCK:
         buf_set(&client->key, protobuf_bytes(response, LOCKED_KEY));
         client->won_revision = api_revision(response);
-        client->won_starts = start_count(simulation->cluster);
+        client->won_starts = cluster_start_count(simulation->cluster);
         if (client->token[0] != '\0') {
             simulation_reached(simulation, REACHED_ETCD_LOCK);
         }

@@ -11,7 +11,6 @@
 #include <stdlib.h>
 
 enum {
-    SECOND_US = 1000 * 1000,
     DOWN_US_MAX = 2 * SECOND_US,
     TRIAL_US = 5 * SECOND_US,
     STOPPED_US = 700 * 1000, /* before the supervisor restarts a stopped server */
@@ -224,7 +223,7 @@ void copies_inject(struct copies *copies)
     if (percent < 15) {
         begin_trial(copies);
     } else if (percent < 30) {
-        begin_move(copies, &cluster->servers[simulation_draw(simulation, 0, cluster->count - 1)]);
+        begin_move(copies, cluster_draw_server(cluster));
     } else {
         for (size_t i = 0; i < cluster->count; i++) {
             const bool is_chosen = simulation_chance(simulation, 70);

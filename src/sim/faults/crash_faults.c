@@ -12,7 +12,6 @@
 #include <stdlib.h>
 
 enum {
-    SECOND_US = 1000 * 1000,
     ON_PERCENT = 25,
     EVERYWHERE_PERCENT = 45,
     PAUSE_US_MAX = 20 * SECOND_US,
@@ -291,9 +290,9 @@ void crash_faults_heal(struct crash_faults *faults)
                             "entry %" PRIu64 " is neither applied nor voided after the last fault",
                             faults->index);
         }
-        simulation_advance(simulation, now_us(faults) + SECOND_US);
+        simulation_advance_by(simulation, SECOND_US);
     }
     if (seconds > 0) {
-        simulation_advance(simulation, now_us(faults) + RESTART_US_MAX);
+        simulation_advance_by(simulation, RESTART_US_MAX);
     }
 }

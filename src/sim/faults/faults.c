@@ -20,7 +20,6 @@
 #include <stdlib.h>
 
 enum {
-    SECOND_US = 1000 * 1000,
     FIRST_FAULT_US = SECOND_US,
     INTERVAL_US_MIN = 700 * 1000,
     INTERVAL_US_MAX = 24 * SECOND_US,
@@ -63,9 +62,7 @@ struct faults {
 
 static struct server *draw_server(struct faults *faults)
 {
-    struct simulation *simulation = faults->simulation;
-    struct cluster *cluster = simulation->cluster;
-    return &cluster->servers[simulation_draw(simulation, 0, cluster->count - 1)];
+    return cluster_draw_server(faults->simulation->cluster);
 }
 
 /* Returns a random server whose disk may be damaged, or NULL if the fault budget does not

@@ -24,7 +24,6 @@
 #include <stdlib.h>
 
 enum {
-    SECOND_US = 1000 * 1000,
     ON_PERCENT = 35,
     CACHE_SEEDS = 2, /* One in so many of the runs with at most CACHE_ROOM_MAX has a cache. */
     CACHE_ROOM_MAX = 128 * 1024,
@@ -222,7 +221,7 @@ static void expect(struct memory_faults *faults, enum operation operation, bool 
         sim_world_now(simulation->world) + 2 * workload_timeout_us(workload) + TOLD_US;
     while (!simulation_failed(simulation) && note->outcome == OUTCOME_OPEN &&
            sim_world_now(simulation->world) < until_us) {
-        simulation_advance(simulation, sim_world_now(simulation->world) + SECOND_US / 10);
+        simulation_advance_by(simulation, SECOND_US / 10);
     }
     if ((note->status == KV_ERR_FULL) != refused || note->outcome == OUTCOME_OPEN) {
         simulation_fail(simulation, "memory", "%s, a %s gets %s", when, operation_name(operation),
@@ -233,8 +232,7 @@ static void expect(struct memory_faults *faults, enum operation operation, bool 
 static void wait(struct memory_faults *faults)
 {
     struct simulation *simulation = faults->simulation;
-    simulation_advance(simulation, sim_world_now(simulation->world) + TOLD_US +
-                                       2 * cluster_election_us(simulation->cluster));
+    simulation_advance_by(simulation, TOLD_US + 2 * cluster_election_us(simulation->cluster));
 }
 
 /* A server whose disk was full may refuse even deletes until it has tried to write again. */
@@ -251,7 +249,7 @@ static void wait_for_disks(struct memory_faults *faults)
         if (!is_full) {
             return;
         }
-        simulation_advance(simulation, sim_world_now(simulation->world) + SECOND_US);
+        simulation_advance_by(simulation, SECOND_US);
     }
 }
 

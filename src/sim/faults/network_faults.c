@@ -11,7 +11,6 @@
 #include <stdlib.h>
 
 enum {
-    SECOND_US = 1000 * 1000,
     FIRST_CLIENT = SERVERS_MAX,
     /* servers, clients, the operator and the archiver */
     HOSTS_MAX = SERVERS_MAX + ACTORS_MAX + 2 + LINKS_MAX,

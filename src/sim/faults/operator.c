@@ -18,7 +18,6 @@
 #include <stdlib.h>
 
 enum {
-    SECOND_US = 1000 * 1000,
     TIMEOUT_MS_MIN = 1000,
     TIMEOUT_MS_MAX = 12 * 1000,
     UNKNOWN_US = 20 * SECOND_US, /* how long a lost request can still arrive */

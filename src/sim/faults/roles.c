@@ -17,16 +17,11 @@ uint32_t roles_witnesses(const struct cluster *cluster)
     return witnesses;
 }
 
-static struct server *draw_server(struct cluster *cluster)
-{
-    return &cluster->servers[simulation_draw(cluster->simulation, 0, cluster->count - 1)];
-}
-
 /* A server may be drawn twice, so some clusters of five have only one witness. */
 void roles_draw(struct cluster *cluster)
 {
     for (size_t i = 0; i < cluster->count / 2; i++) {
-        struct server *server = draw_server(cluster);
+        struct server *server = cluster_draw_server(cluster);
         server->is_witness = server->starts_as_witness = true;
     }
 }
@@ -65,7 +60,7 @@ void roles_provoke_hand_over(struct cluster *cluster)
         down |= heap_holds(&cluster->servers[i].supervisor.node) ? 1u << i : 0;
     }
     if ((down & ~witnesses) == 0) {
-        cluster_crash(draw_server(cluster), SIM_CRASH_KILL, OUTAGE_US);
+        cluster_crash(cluster_draw_server(cluster), SIM_CRASH_KILL, OUTAGE_US);
         return;
     }
     for (size_t i = 0; i < cluster->count; i++) {
@@ -79,7 +74,7 @@ void roles_provoke_hand_over(struct cluster *cluster)
 
 void roles_change(struct cluster *cluster)
 {
-    struct server *server = draw_server(cluster);
+    struct server *server = cluster_draw_server(cluster);
     if (server->starts_as_witness ||
         (may_add_witness(cluster->simulation) &&
          quorums_is_minority(cluster, roles_witnesses(cluster) | 1u << server->number))) {

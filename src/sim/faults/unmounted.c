@@ -11,7 +11,6 @@
 #include <stdlib.h>
 
 enum {
-    SECOND_US = 1000 * 1000,
     QUIET_US = 6 * SECOND_US, /* After this time, earlier connection attempts have failed. */
     DOWN_US_MAX = 2 * SECOND_US,
     DATA_SERVER_UP_US = 3 * SECOND_US, /* time for all servers to hear from the server with data */

@@ -18,7 +18,6 @@
 #include <stdio.h>
 
 enum {
-    SECOND_US = 1000 * 1000,
     PATIENCE_US = 12 * SECOND_US,
     KEYS = 24,        /* in each of two databases */
     LASTING_KEYS = 2, /* The first ones are small, and have no expiry. */
@@ -211,7 +210,7 @@ static void check_memory(void *state)
     }
     while (!simulation_failed(simulation) &&
            (client->requests_left > 0 || client->link.is_asking)) {
-        simulation_advance(simulation, sim_world_now(simulation->world) + SECOND_US / 10);
+        simulation_advance_by(simulation, SECOND_US / 10);
     }
     check_trees(simulation);
 }

@@ -205,7 +205,7 @@ static void recover(void *state)
     const uint64_t until_us = sim_world_now(simulation->world) + RECOVERY_US;
     while (client->position < wanted && !simulation_failed(simulation) &&
            sim_world_now(simulation->world) < until_us) {
-        simulation_advance(simulation, sim_world_now(simulation->world) + PAUSE_US_MAX);
+        simulation_advance_by(simulation, PAUSE_US_MAX);
     }
     if (client->position < wanted) {
         simulation_fail(simulation, "liveness", "the migration is stuck after the last fault");

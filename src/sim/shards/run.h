@@ -10,7 +10,6 @@ struct item;
 struct map;
 
 enum {
-    SECOND_US = 1000 * 1000,
     GROUP_SIZE_MAX = 3,
     GROUPS_MAX = SIMULATED_SHARDS_MAX + 1, /* One shard may be replaced by other servers. */
     CLUSTER_CLIENTS = 3,

@@ -117,7 +117,7 @@ static void run_scene(struct run *run, const struct simulation_options *options,
     calm_down(&simulation);
     on_turn(&run->watcher, &simulation);
     while (!simulation_failed(&simulation)) {
-        simulation_advance(&simulation, sim_world_now(simulation.world) + LOOK_US);
+        simulation_advance_by(&simulation, LOOK_US);
         on_turn(&run->watcher, &simulation);
     }
     simulation_end(&simulation);

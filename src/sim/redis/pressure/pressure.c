@@ -11,7 +11,6 @@
 #include <stdlib.h>
 
 enum {
-    SECOND_US = 1000 * 1000,
     SEEDS = 200, /* One in so many is a pressure run. */
     PATIENCE_US = 60 * SECOND_US,
     STALL_US_MAX = 8 * SECOND_US,
@@ -39,7 +38,7 @@ static void run_load(void *state, uint64_t until_us)
     struct simulation *simulation = pressure->load.simulation;
     while (pressure->traffic_left > 0 && sim_world_now(simulation->world) < until_us &&
            !simulation_failed(simulation)) {
-        simulation_advance(simulation, sim_world_now(simulation->world) + SECOND_US / 2);
+        simulation_advance_by(simulation, SECOND_US / 2);
     }
 }
 

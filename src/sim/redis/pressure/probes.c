@@ -15,7 +15,6 @@
 #include <inttypes.h>
 
 enum {
-    SECOND_US = 1000 * 1000,
     STEP_US = SECOND_US / 50,
     RECOVERY_US = 120 * SECOND_US,
     REPORTED_US = 3 * SECOND_US, /* Then the leader knows the memory of all members. */
@@ -39,11 +38,6 @@ static const struct fitting_request {
     {"a script with an argument", load_script_argument, 8, STRING_SIZE_MAX / 4},
     {"a script with Lua values", load_script_holding, 2, SIZE_MAX},
 };
-
-static void advance(struct simulation *simulation, uint64_t us)
-{
-    simulation_advance(simulation, sim_world_now(simulation->world) + us);
-}
 
 static uint64_t state_size(const struct simulation *simulation)
 {
@@ -76,9 +70,9 @@ static void settle(struct pressure *pressure)
         if (us >= RECOVERY_US) {
             simulation_fail(simulation, "liveness", "the servers do not recover from the load");
         }
-        advance(simulation, STEP_US);
+        simulation_advance_by(simulation, STEP_US);
     }
-    advance(simulation, REPORTED_US);
+    simulation_advance_by(simulation, REPORTED_US);
 }
 
 /* Waits for the end of the client's round, in which no request may fail. */
@@ -88,7 +82,7 @@ static void expect_served(struct pressure *pressure, const struct pressure_clien
     struct simulation *simulation = pressure->load.simulation;
     const uint64_t free = ceiling_least_free(simulation->ceiling);
     while (client->replies_left > 0 && !simulation_failed(simulation)) {
-        advance(simulation, STEP_US);
+        simulation_advance_by(simulation, STEP_US);
     }
     if (client->error[0] != '\0') {
         simulation_fail(simulation, "fits",
@@ -180,7 +174,7 @@ static void probe_slow_reader(struct pressure *pressure)
               simulation->options->seed % 2 == 1 ? "LPOP events 1000000000" : "LRANGE events 0 -1");
     reader->stall_us = 20 * SECOND_US;
     pressure_send(pressure, reader);
-    advance(simulation, SECOND_US);
+    simulation_advance_by(simulation, SECOND_US);
     write_all_strings(pressure, "a string that replaces another beside a slow reader");
     expect_served(pressure, reader, "a slow read");
 }
@@ -192,7 +186,7 @@ static bool is_refused(struct pressure *pressure)
     client->stall_us = 0;
     pressure_send(pressure, client);
     while (client->replies_left > 0 && !simulation_failed(simulation)) {
-        advance(simulation, STEP_US);
+        simulation_advance_by(simulation, STEP_US);
     }
     return client->error[0] != '\0' || simulation_failed(simulation);
 }
@@ -238,7 +232,7 @@ static void probe_cleanup(struct pressure *pressure)
     load_session_deletes(load, load->session_count / 2);
     serve(pressure, "a delete during a snapshot");
     settle(pressure);
-    advance(simulation, COMPACTED_US);
+    simulation_advance_by(simulation, COMPACTED_US);
     load_sets(load, minus(full, state_size(simulation)) / 2);
     serve(pressure, "a large string after deletes");
 }
