@@ -65,21 +65,10 @@ static void plan_next(struct collection_client *client)
     }
 }
 
-/* While a member does not know collections, there are no elements to wait for. */
-static void give_up_waits(struct collection_clients *clients)
-{
-    for (size_t i = 1; i < clients->count; i++) {
-        tcp_link_close(&clients->clients[i].link);
-    }
-}
-
 static void end_request(struct collection_client *client)
 {
     struct simulation *simulation = client->link.simulation;
     const bool is_ok = client->request->outcome == OUTCOME_OK;
-    if (client->request->is_too_new && simulation->workload->quiet) {
-        give_up_waits(client->link.clients);
-    }
     client->request = NULL;
     sim_world_cancel(simulation->world, &client->link.timeout);
     if (client->link.state == LINK_OPEN && !client->link.must_close &&

@@ -251,8 +251,8 @@ static void check_owed(const struct collection_requests *requests,
 static void end_with_error(struct collection_requests *requests, struct collection_request *request,
                            const struct redis_reply *error)
 {
-    static const char *const words[] = {"CLUSTERDOWN", "TRYAGAIN", "OOM",       "LOADING",
-                                        "READONLY",    "MOVED",    "EXECABORT", "ERR node"};
+    static const char *const words[] = {"CLUSTERDOWN", "TRYAGAIN", "OOM",      "LOADING",
+                                        "READONLY",    "MOVED",    "EXECABORT"};
     if (redis_reply_starts_with(error, "UNKNOWN")) {
         request->outcome = OUTCOME_UNKNOWN;
         check_owed(requests, request);
@@ -266,7 +266,6 @@ static void end_with_error(struct collection_requests *requests, struct collecti
         simulation_reached(requests->simulation, REACHED_WAIT_WRONG_TARGET);
         return;
     }
-    request->is_too_new = redis_reply_starts_with(error, "ERR node");
     if (request->logged != 0) {
         fail(requests, request, "exactly-once", "it failed, but it was applied");
     }

@@ -38,7 +38,6 @@ struct collection_request {
     uint64_t logged;     /* index of the entry that has executed it; 0: none has */
     struct buf expected; /* the expected last reply, according to that entry */
     enum outcome outcome;
-    bool is_too_new;   /* A member of the cluster does not support collections. */
     bool has_met_hash; /* A BLMOVE found an element, but its destination is a hash. */
     unsigned pushed;   /* elements of a PUSH */
     bool is_owed; /* The server was asked to stop, and must first deliver any element it popped. */
