@@ -210,8 +210,8 @@ static int make_request(struct kvapp_client *client, const struct kvapp_change *
         .edit_count = change->edit_count,
     };
     if (change->edit_count == 0 || change->edit_count > ADMIN_EDITS_MAX) {
-        client_explain(client, "a change must have 1 to %d edits", ADMIN_EDITS_MAX);
-        return KV_ERR_INVALID;
+        return CLIENT_EXPLAINED(KV_ERR_INVALID, client, "a change must have 1 to %d edits",
+                                ADMIN_EDITS_MAX);
     }
     for (size_t i = 0; i < change->edit_count; i++) {
         const struct kvapp_edit *edit = &change->edits[i];
@@ -221,19 +221,18 @@ static int make_request(struct kvapp_client *client, const struct kvapp_change *
         bool needs_address = edit->kind != KVAPP_PROMOTE && edit->kind != KVAPP_REMOVE;
         if ((size_t)edit->kind > KVAPP_MOVE) {
             /* A server would close the connection, and all other requests on it would fail. */
-            client_explain(client, "unknown kind of edit: %d", (int)edit->kind);
-            return KV_ERR_INVALID;
+            return CLIENT_EXPLAINED(KV_ERR_INVALID, client, "unknown kind of edit: %d",
+                                    (int)edit->kind);
         }
         if (edit->id == 0 || needs_address != (edit->address != NULL)) {
-            client_explain(
-                client,
+            return CLIENT_EXPLAINED(
+                KV_ERR_INVALID, client,
                 "an edit needs an id, and an address unless it promotes or removes a member");
-            return KV_ERR_INVALID;
         }
         if (edit->address != NULL && (strlen(edit->address) >= ADDRESS_SIZE_MAX ||
                                       address_add_port(edit->address, 0, address) != 0)) {
-            client_explain(client, "the address must have the form host:port");
-            return KV_ERR_INVALID;
+            return CLIENT_EXPLAINED(KV_ERR_INVALID, client,
+                                    "the address must have the form host:port");
         }
     }
     *ret_request = request;
@@ -297,8 +296,8 @@ int kvapp_void(struct kvapp_client *client, const struct kvapp_void_request *req
                                         .target = request->index};
     *ret_result = (struct kvapp_void_result){0};
     if (request->index == 0 && !request->dry_run) {
-        client_explain(client, "specify the entry to void; a dry run shows its index");
-        return KV_ERR_INVALID;
+        return CLIENT_EXPLAINED(KV_ERR_INVALID, client,
+                                "specify the entry to void; a dry run shows its index");
     }
     struct admin_response response;
     const int status = call_admin(client, &admin, &response);
@@ -332,8 +331,7 @@ int client_new_for_server(struct kvapp_client *client, const char *address,
     };
     int err = kvapp_client_new(&options, ret_client);
     if (err != 0) {
-        client_explain(client, "%s: %s", address, kvapp_err_sentence(err));
-        return err;
+        return CLIENT_EXPLAINED(err, client, "%s: %s", address, kvapp_err_sentence(err));
     }
     kvapp_client_interrupt_when(*ret_client, client->interrupted, client->interrupted_context);
     return 0;

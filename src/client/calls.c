@@ -431,8 +431,8 @@ static int encode_batch(struct kvapp_client *client, const struct kvapp_batch *b
                         struct buf *commands)
 {
     if (batch->count == 0 || batch->count > BATCH_COUNT_MAX) {
-        client_explain(client, "a batch must have 1 to %d commands", BATCH_COUNT_MAX);
-        return KV_ERR_INVALID;
+        return CLIENT_EXPLAINED(KV_ERR_INVALID, client, "a batch must have 1 to %d commands",
+                                BATCH_COUNT_MAX);
     }
     size_t left = batch->count;
     for (unsigned pass = 0; pass < 2; pass++) {
@@ -446,14 +446,13 @@ static int encode_batch(struct kvapp_client *client, const struct kvapp_batch *b
             int err = wants_guards ? append_guard(command, left, commands)
                                    : append_command(command, commands);
             if (err != 0) {
-                client_explain(client, "the batch was not sent: command %zu: %s", i + 1,
-                               kvapp_err_sentence(err));
-                return err;
+                return CLIENT_EXPLAINED(err, client, "the batch was not sent: command %zu: %s",
+                                        i + 1, kvapp_err_sentence(err));
             }
             if (commands->size > COMMAND_SIZE_MAX - BATCH_OVERHEAD) {
-                client_explain(client, "the batch was not sent: it has more than %d bytes",
-                               COMMAND_SIZE_MAX - BATCH_OVERHEAD);
-                return KV_ERR_INVALID;
+                return CLIENT_EXPLAINED(KV_ERR_INVALID, client,
+                                        "the batch was not sent: it has more than %d bytes",
+                                        COMMAND_SIZE_MAX - BATCH_OVERHEAD);
             }
         }
     }

@@ -376,20 +376,22 @@ void kvapp_submit(struct kvapp_client *client, struct kvapp_request *request)
 
 /* ---- blocking calls ---- */
 
-struct call {
-    struct kvapp_client *client;
-    struct kvapp_reply reply;
-    bool finished;
-};
-
-static void call_done(void *context, const struct kvapp_reply *reply)
+void blocking_call_done(void *context, const struct kvapp_reply *reply)
 {
-    struct call *call = context;
+    struct blocking_call *call = context;
     struct buf *kept = &call->client->reply;
     call->reply = *reply;
     buf_set(kept, slice_of(reply->data, reply->size));
     call->reply.data = kept->data;
     call->finished = true;
+}
+
+int blocking_call_await(struct blocking_call *call)
+{
+    while (!call->finished) {
+        client_wait(call->client);
+    }
+    return call->reply.status;
 }
 
 struct buf client_take_last_reply(struct kvapp_client *client)
@@ -434,7 +436,7 @@ int client_call(struct kvapp_client *client, const struct command *command,
 {
     CHECK(!client->loop->in_callback);
     struct buf last = client_take_last_reply(client);
-    struct call call = {.client = client};
+    struct blocking_call call = {.client = client};
     if (admin == NULL && client_needs_upload(command)) {
         upload_to_owner(client, command, ret_reply);
         buf_done(&last);
@@ -444,14 +446,12 @@ int client_call(struct kvapp_client *client, const struct command *command,
         client_process_received(client);
     }
     if (admin != NULL) {
-        client_submit_request(client, call_done, &call)->admin = admin;
+        client_submit_request(client, blocking_call_done, &call)->admin = admin;
     } else {
-        (void)client_submit(client, command, call_done, &call);
+        (void)client_submit(client, command, blocking_call_done, &call);
     }
-    while (!call.finished) {
-        client_wait(client);
-    }
+    const int status = blocking_call_await(&call);
     buf_done(&last);
     *ret_reply = call.reply;
-    return call.reply.status;
+    return status;
 }

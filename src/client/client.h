@@ -104,6 +104,9 @@ int client_new_on(struct io *io, const struct kvapp_client_options *options,
 __attribute__((format(printf, 2, 3))) void client_explain(struct kvapp_client *client,
                                                           const char *format, ...);
 
+/* Explains an error, and evaluates to `status`. */
+#define CLIENT_EXPLAINED(status, client, ...) (client_explain(client, __VA_ARGS__), (status))
+
 /* Explains why a turn of the loop failed. */
 void client_explain_loop(struct kvapp_client *client);
 
@@ -142,6 +145,17 @@ struct pending_request *client_submit_read(struct kvapp_client *client,
  * without a session. */
 struct pending_request *client_submit_request(struct kvapp_client *client, request_done_fn done,
                                               void *context);
+
+/* A request that the caller waits for. It is the context of the callback blocking_call_done. */
+struct blocking_call {
+    struct kvapp_client *client;
+    struct kvapp_reply reply; /* Its data is valid until the client's next call. */
+    bool finished;
+};
+
+void blocking_call_done(void *context, const struct kvapp_reply *reply);
+/* Returns the status of the reply. */
+int blocking_call_await(struct blocking_call *call);
 
 /* Queues the request for a session. `done` gets the client as its context. */
 void client_open_session(struct kvapp_client *client, request_done_fn done);

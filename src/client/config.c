@@ -24,14 +24,6 @@ int config_received(struct endpoint *endpoint, struct slice payload)
     return 0;
 }
 
-struct config_call {
-    struct kvapp_client *client; /* the caller's, for the explanation of an error */
-    kvapp_option_fn each;        /* NULL: the call lists nothing */
-    void *context;
-    int status;
-    bool is_done;
-};
-
 /* Returns the text with a zero byte after it, which lives until `texts` changes. */
 static const char *string_of(struct buf *texts, struct slice text)
 {
@@ -40,38 +32,27 @@ static const char *string_of(struct buf *texts, struct slice text)
     return (const char *)texts->data;
 }
 
-static void take_response(struct config_call *call, const struct config_response *response)
+static void take_response(struct kvapp_client *client, const struct config_response *response,
+                          kvapp_option_fn each, void *context)
 {
     struct buf name = {0};
     struct buf value = {0};
     if (response->status != 0) {
-        client_explain(call->client, "%s", string_of(&value, response->text));
+        client_explain(client, "%s", string_of(&value, response->text));
     }
-    for (size_t i = 0; i < response->setting_count && call->each != NULL; i++) {
+    for (size_t i = 0; i < response->setting_count && each != NULL; i++) {
         const struct config_entry *entry = &response->settings[i];
         const struct kvapp_option option = {.name = string_of(&name, entry->name),
                                             .value = string_of(&value, entry->value),
                                             .at_run_time = entry->at_run_time};
-        call->each(call->context, &option);
+        each(context, &option);
     }
     buf_done(&name);
     buf_done(&value);
 }
 
-static void call_done(void *context, const struct kvapp_reply *reply)
-{
-    struct config_call *call = context;
-    struct config_response response;
-    call->status = reply->status;
-    call->is_done = true;
-    if (reply->size > 0 &&
-        config_response_decode(slice_of(reply->data, reply->size), &response) == 0) {
-        take_response(call, &response);
-    }
-}
-
 static int call_config(struct kvapp_client *client, const char *address,
-                       const struct config_request *request, struct config_call *call)
+                       const struct config_request *request, kvapp_option_fn each, void *context)
 {
     struct kvapp_client *server_client = NULL;
     int status = client_new_for_server(client, address, &server_client);
@@ -80,45 +61,45 @@ static int call_config(struct kvapp_client *client, const char *address,
     }
     server_client->no_session = true;
     client_explain(client, "%s", "");
-    call->client = client;
-    client_submit_request(server_client, call_done, call)->config = request;
-    while (!call->is_done) {
-        client_wait(server_client);
+    struct blocking_call call = {.client = server_client};
+    client_submit_request(server_client, blocking_call_done, &call)->config = request;
+    status = blocking_call_await(&call);
+    const struct slice payload = slice_of(call.reply.data, call.reply.size);
+    struct config_response response;
+    if (payload.size > 0 && config_response_decode(payload, &response) == 0) {
+        take_response(client, &response, each, context);
     }
-    if (call->status != 0 && client->error[0] == '\0') {
+    if (status != 0 && client->error[0] == '\0') {
         client_explain(client, "%s", kvapp_client_error(server_client));
     }
     kvapp_client_free(server_client);
-    return call->status;
+    return status;
 }
 
 int kvapp_config_list(struct kvapp_client *client, const char *address, kvapp_option_fn each,
                       void *context)
 {
     const struct config_request request = {.verb = CONFIG_LIST_ALL};
-    struct config_call call = {.each = each, .context = context};
-    return call_config(client, address, &request, &call);
+    return call_config(client, address, &request, each, context);
 }
 
 int kvapp_config_change(struct kvapp_client *client, const char *address,
                         const struct kvapp_option *options, size_t count)
 {
     struct config_request request = {.verb = CONFIG_CHANGE, .setting_count = count};
-    struct config_call call = {0};
     if (count == 0 || count > CONFIG_SETTINGS_MAX) {
-        client_explain(client, "a change must have 1 to %d options", CONFIG_SETTINGS_MAX);
-        return KV_ERR_INVALID;
+        return CLIENT_EXPLAINED(KV_ERR_INVALID, client, "a change must have 1 to %d options",
+                                CONFIG_SETTINGS_MAX);
     }
     for (size_t i = 0; i < count; i++) {
         request.settings[i].name = slice_of_string(options[i].name);
         request.settings[i].value = slice_of_string(options[i].value);
     }
-    return call_config(client, address, &request, &call);
+    return call_config(client, address, &request, NULL, NULL);
 }
 
 int kvapp_config_save(struct kvapp_client *client, const char *address)
 {
     const struct config_request request = {.verb = CONFIG_SAVE};
-    struct config_call call = {0};
-    return call_config(client, address, &request, &call);
+    return call_config(client, address, &request, NULL, NULL);
 }

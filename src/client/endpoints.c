@@ -65,11 +65,8 @@ static struct endpoint *learned_place(struct kvapp_client *client)
 struct endpoint *endpoint_at(struct kvapp_client *client, const char *address, uint64_t id)
 {
     struct endpoint *endpoint = find(client, address);
-    if (endpoint != NULL) {
-        return endpoint;
-    }
     struct io_address number;
-    if (io_address_parse(address, &number) == 0) {
+    if (endpoint == NULL && io_address_parse(address, &number) == 0) {
         endpoint = find_by_peer(client, &number);
     }
     if (endpoint != NULL) {

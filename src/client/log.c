@@ -18,9 +18,6 @@ struct attempt {
     struct log_fetch *fetch;
     const char *address;
     struct log_response marked; /* the response with the mark; mark.index 0: there is none */
-    struct buf payload;         /* of the last response */
-    int status;
-    bool is_waiting;
 };
 
 /* ---- requests and responses ---- */
@@ -41,41 +38,31 @@ int log_received(struct endpoint *endpoint, struct slice payload)
     return 0;
 }
 
-static void on_done(void *context, const struct kvapp_reply *reply)
-{
-    struct attempt *attempt = context;
-    attempt->status = reply->status;
-    attempt->is_waiting = false;
-    buf_set(&attempt->payload, slice_of(reply->data, reply->size));
-}
-
 static int fail_malformed(const struct attempt *attempt)
 {
-    client_explain(attempt->client, "%s sent a malformed response to a request for its log",
-                   attempt->address);
-    return KV_ERR_MALFORMED;
+    return CLIENT_EXPLAINED(KV_ERR_MALFORMED, attempt->client,
+                            "%s sent a malformed response to a request for its log",
+                            attempt->address);
 }
 
 /* The response borrows from the attempt until the next request. */
 static int ask(struct attempt *attempt, const struct log_request *request,
                struct log_response *ret_response)
 {
-    attempt->is_waiting = true;
-    client_submit_request(attempt->client, on_done, attempt)->log = request;
-    while (attempt->is_waiting) {
-        client_wait(attempt->client);
+    struct blocking_call call = {.client = attempt->client};
+    client_submit_request(call.client, blocking_call_done, &call)->log = request;
+    if (blocking_call_await(&call) != 0) {
+        return call.reply.status;
     }
-    if (attempt->status != 0) {
-        return attempt->status;
+    const struct slice payload = slice_of(call.reply.data, call.reply.size);
+    if (log_response_is_too_new(payload)) {
+        return CLIENT_EXPLAINED(
+            KV_ERR_MALFORMED, attempt->client,
+            "the log of %s has a newer feature level than this program supports: "
+            "upgrade kvapp on this machine",
+            attempt->address);
     }
-    if (log_response_is_too_new(buf_slice(&attempt->payload))) {
-        client_explain(attempt->client,
-                       "the log of %s has a newer feature level than this program supports: "
-                       "upgrade kvapp on this machine",
-                       attempt->address);
-        return KV_ERR_MALFORMED;
-    }
-    if (log_response_decode(buf_slice(&attempt->payload), ret_response) != 0 ||
+    if (log_response_decode(payload, ret_response) != 0 ||
         ret_response->action != request->action) {
         return fail_malformed(attempt);
     }
@@ -112,11 +99,10 @@ static bool differs(uint64_t one, uint64_t other)
 
 static int fail_mismatch(const struct attempt *attempt)
 {
-    client_explain(attempt->client,
-                   "the log of %s does not continue the archived entry %" PRIu64
-                   ": the cluster was restored or recreated",
-                   attempt->address, attempt->fetch->after.index);
-    return KV_ERR_MISMATCH;
+    return CLIENT_EXPLAINED(KV_ERR_MISMATCH, attempt->client,
+                            "the log of %s does not continue the archived entry %" PRIu64
+                            ": the cluster was restored or recreated",
+                            attempt->address, attempt->fetch->after.index);
 }
 
 /* Checks that the server's log continues the cursor's history, and completes the cursor. */
@@ -129,11 +115,10 @@ static int check_history(struct attempt *attempt)
         return fail_mismatch(attempt);
     }
     if (after->index < marked->base_index) {
-        client_explain(attempt->client,
-                       "entry %" PRIu64 " is no longer in the log, which begins at %" PRIu64
-                       " on %s",
-                       after->index + 1, marked->base_index + 1, attempt->address);
-        return KV_ERR_NOT_FOUND;
+        return CLIENT_EXPLAINED(KV_ERR_NOT_FOUND, attempt->client,
+                                "entry %" PRIu64
+                                " is no longer in the log, which begins at %" PRIu64 " on %s",
+                                after->index + 1, marked->base_index + 1, attempt->address);
     }
     if (after->index > marked->base_index) {
         struct log_cursor own = {.index = after->index - 1};
@@ -174,8 +159,8 @@ static int copy_entries(struct attempt *attempt)
             return err;
         }
         if (!fetch->on_entries(fetch, entries, &last)) {
-            client_explain(attempt->client, "the fetch of the log was cancelled");
-            return KV_ERR_STOPPED;
+            return CLIENT_EXPLAINED(KV_ERR_STOPPED, attempt->client,
+                                    "the fetch of the log was cancelled");
         }
         fetch->after = last;
     }
@@ -254,7 +239,6 @@ static int try_server(struct kvapp_client *client, struct log_fetch *fetch, cons
         earlier = err;
     }
     kvapp_client_free(attempt.client);
-    buf_done(&attempt.payload);
     return earlier;
 }
 

@@ -64,10 +64,7 @@ static void pass(struct loop *loop, bool after_the_wait)
 {
     struct list now;
     list_init(&now);
-    for (struct list *link = list_pop(&loop->marked); link != NULL;
-         link = list_pop(&loop->marked)) {
-        list_push(&now, link);
-    }
+    list_move(&now, &loop->marked);
     for (struct list *link = list_pop(&now); link != NULL; link = list_pop(&now)) {
         struct loop_user *user = CONTAINER_OF(link, struct loop_user, link);
         if (after_the_wait) {

@@ -361,11 +361,9 @@ static int on_redirect(struct endpoint *endpoint, struct slice payload)
     } else {
         endpoint_note_problem(endpoint, "reports that there is no leader", slice_of(NULL, 0));
     }
-    if (redirect.has_leader) {
-        client_apply_decision(client, route, follow_redirect(endpoint, route, &redirect));
-    } else {
-        client_apply_decision(client, route, route_no_leader(&client->routes[route]));
-    }
+    client_apply_decision(client, route,
+                          redirect.has_leader ? follow_redirect(endpoint, route, &redirect)
+                                              : route_no_leader(&client->routes[route]));
     return 0;
 }
 

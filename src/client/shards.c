@@ -75,8 +75,7 @@ static int open_shard(struct kvapp_client *client, unsigned shard)
     const int err = kvapp_client_new(&options, &shards->clients[shard]);
     buf_done(&members);
     if (err != 0) {
-        client_explain(client, "shard %u: %s", shard, reason);
-        return err;
+        return CLIENT_EXPLAINED(err, client, "shard %u: %s", shard, reason);
     }
     shards->clients[shard]->parent = client;
     return 0;
@@ -345,8 +344,8 @@ int client_shard_report(struct kvapp_client *client, bool is_for_assembly,
     const int status = client_call(client, &call, NULL, &reply);
     client->reads = usual;
     if (status == 0 && !shard_report_decode(slice_of(reply.data, reply.size), ret_report)) {
-        client_explain(client, "the directory of the shards is malformed");
-        return KV_ERR_MALFORMED;
+        return CLIENT_EXPLAINED(KV_ERR_MALFORMED, client,
+                                "the directory of the shards is malformed");
     }
     return status;
 }
@@ -543,8 +542,8 @@ int kvapp_shard_client(struct kvapp_client *client, uint32_t shard,
         (uint32_t)larger(known_count(root), lists == NULL ? 0 : address_list_count_shards(lists));
     const int err = shard < count ? 0 : kvapp_shard_count(root, &count); /* It may be a new one. */
     if (err == 0 && shard >= count) {
-        client_explain(client, "there is no shard %u: the cluster has %u shards", shard, count);
-        return KV_ERR_INVALID;
+        return CLIENT_EXPLAINED(KV_ERR_INVALID, client,
+                                "there is no shard %u: the cluster has %u shards", shard, count);
     }
     return err != 0 ? err : client_of_shard(root, shard, ret_client);
 }
