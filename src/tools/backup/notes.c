@@ -10,6 +10,7 @@
 #include "base/memory.h"
 #include "config/program/clock.h"
 #include "store/records/backups.h"
+#include "tools/connection/resp_channel.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -21,13 +22,6 @@ enum { ATTEMPTS_MAX = 3, WORDS_MAX = 7, NS_PER_MS = 1000000, WITHDRAW_MS = 3000 
 struct text {
     char at[256];
 };
-
-static struct text number_text(uint64_t number)
-{
-    struct text text;
-    (void)snprintf(text.at, sizeof text.at, "%" PRIu64, number);
-    return text;
-}
 
 static struct text program_name(void)
 {
@@ -58,13 +52,11 @@ static int call(struct cli *cli, const char *const *arguments, struct kvapp_repl
 bool backup_notes_ask_turn(struct cli *cli, const char *place, uint64_t every_ms,
                            uint64_t *ret_wait_ms)
 {
-    const struct text every = number_text(every_ms);
-    const struct text program = program_name();
-    const char *const arguments[] = {"turn", place, every.at, program.at, NULL};
     struct kvapp_reply reply;
     struct kvapp_value value;
     size_t cursor = 0;
-    if (call(cli, arguments, &reply) != 0 || !kvapp_reply_value(&reply, &cursor, &value)) {
+    if (call(cli, WORDS("turn", place, decimal(every_ms).text, program_name().at), &reply) != 0 ||
+        !kvapp_reply_value(&reply, &cursor, &value)) {
         return false;
     }
     *ret_wait_ms = (uint64_t)value.integer;
@@ -79,12 +71,11 @@ void backup_notes_done(struct cli *cli, const char *place, uint64_t every_ms, ui
     (void)uname(&machine);
     (void)snprintf(by.at, sizeof by.at, "%.60s%s%s", user == NULL ? "" : user,
                    user == NULL ? "" : "@", machine.nodename);
-    const struct text every = number_text(every_ms);
-    const struct text program = program_name();
-    const struct text took = number_text((clock_now_ns() - began_ns) / NS_PER_MS);
-    const char *const arguments[] = {"done", place, every.at, program.at, took.at, by.at, NULL};
+    const struct decimal took = decimal((clock_now_ns() - began_ns) / NS_PER_MS);
     struct kvapp_reply reply;
-    if (call(cli, arguments, &reply) != 0 && !cli->output.quiet) {
+    if (call(cli, WORDS("done", place, decimal(every_ms).text, program_name().at, took.text, by.at),
+             &reply) != 0 &&
+        !cli->output.quiet) {
         (void)fprintf(cli->remarks,
                       "Note: the backup succeeded, but could not be recorded for `health`: %s\n",
                       kvapp_client_error(cli->client));
@@ -93,9 +84,8 @@ void backup_notes_done(struct cli *cli, const char *place, uint64_t every_ms, ui
 
 bool backup_notes_damage(struct cli *cli, const char *place, const char *text)
 {
-    const char *const arguments[] = {"damage", place, text, NULL};
     struct kvapp_reply reply;
-    return call(cli, arguments, &reply) == 0;
+    return call(cli, WORDS("damage", place, text), &reply) == 0;
 }
 
 /* ---- claims ---- */
@@ -122,20 +112,20 @@ void backup_claim_done(struct backup_claim_state *claim)
 static int call_keep(struct cli *cli, const char *place, uint64_t every_ms,
                      struct backup_retention retention, struct kvapp_reply *ret_reply)
 {
-    const struct text every = number_text(every_ms);
-    const struct text count = number_text(retention.count);
-    const struct text span = number_text(retention.span_ms);
+    const struct decimal count = decimal(retention.count);
     /* The runs of a cron job are different processes, but share one claim. */
-    const struct text program = every_ms == 0 ? count : program_name();
-    const char *const arguments[] = {"keep", place, every.at, program.at, count.at, span.at, NULL};
-    return call(cli, arguments, ret_reply);
+    const struct text program = program_name();
+    return call(cli,
+                WORDS("keep", place, decimal(every_ms).text,
+                      every_ms == 0 ? count.text : program.at, count.text,
+                      decimal(retention.span_ms).text),
+                ret_reply);
 }
 
 static void note_others(const struct cli *cli, const struct backup_place *place, uint64_t count)
 {
-    const struct text number = number_text(count);
     (void)fprintf(cli->remarks, "Note: another job keeps %s backups in %s, so this one does too\n",
-                  count == BACKUPS_ALL ? "all" : number.at, place->name);
+                  count == BACKUPS_ALL ? "all" : decimal(count).text, place->name);
 }
 
 void backup_notes_claim(struct cli *cli, const struct backup_place *place,

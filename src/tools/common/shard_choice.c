@@ -20,6 +20,18 @@ static bool is_chosen(const struct options *given)
     return options_given(given, OPTION_SHARD) && !(is_of_server && covers_all);
 }
 
+/* Points the options at the members of `row`, whose list it writes to `list`. */
+static void point_at(struct kvapp_client_options *options, const struct shard_row *row,
+                     char list[SHARD_LIST_SIZE])
+{
+    struct buf members = {0};
+    shard_row_put_cluster(row, &members);
+    text_copy(list, SHARD_LIST_SIZE, slice_of_string((const char *)members.data));
+    buf_done(&members);
+    options->cluster = list;
+    options->client_port_offset = row->client_port_offset;
+}
+
 static bool use_row(struct cli_connection *connection, const struct shard_directory *directory,
                     unsigned responder)
 {
@@ -30,14 +42,7 @@ static bool use_row(struct cli_connection *connection, const struct shard_direct
                          options->shard, directory->count - 1);
     }
     if (options->shard != responder) {
-        const struct shard_row *row = &directory->rows[options->shard];
-        struct buf list = {0};
-        shard_row_put_cluster(row, &list);
-        text_copy(connection->address, sizeof connection->address,
-                  slice_of_string((const char *)list.data));
-        buf_done(&list);
-        options->cluster = connection->address;
-        options->client_port_offset = row->client_port_offset;
+        point_at(options, &directory->rows[options->shard], connection->address);
     }
     return true;
 }
@@ -106,12 +111,7 @@ void shard_choice_pin(struct kvapp_client_options *options, const struct shard_d
     options->has_shard = true;
     options->shard = (uint32_t)shard;
     if (listed == 1 || shard >= listed) {
-        struct buf members = {0};
-        shard_row_put_cluster(&directory->rows[shard], &members);
-        text_copy(list, SHARD_LIST_SIZE, slice_of_string((const char *)members.data));
-        buf_done(&members);
-        options->cluster = list;
-        options->client_port_offset = directory->rows[shard].client_port_offset;
+        point_at(options, &directory->rows[shard], list);
     }
 }
 

@@ -220,7 +220,7 @@ static void fail(struct blocking_storage *store, int err, const char *sentence)
 
 /* ---- the loop ---- */
 
-static void on_opened(void *context, int err, const char *sentence)
+static void on_answered(void *context, int err, const char *sentence)
 {
     struct blocking_storage *store = context;
     store->answered = true;
@@ -246,7 +246,7 @@ static void on_closed(void *context)
     store->storage = NULL;
 }
 
-static const struct storage_handler handler = {on_opened, on_stored, on_failed, on_closed};
+static const struct storage_handler handler = {on_answered, on_stored, on_failed, on_closed};
 
 /* Runs one turn of the event loop. Fails if the disk is full: a server would wait for space, but
  * here a user waits for the command. */
@@ -358,11 +358,7 @@ int blocking_storage_load(struct blocking_storage *store, struct blocking_snapsh
 
 static void on_taken(struct storage_snapshot_write *taking, int err, const char *sentence)
 {
-    struct blocking_storage *store = CONTAINER_OF(taking, struct blocking_storage, taking);
-    store->answered = true;
-    if (err != 0) {
-        fail(store, err, sentence);
-    }
+    on_answered(CONTAINER_OF(taking, struct blocking_storage, taking), err, sentence);
 }
 
 static int write_chunks(struct blocking_storage *store, struct kv_snapshot *frozen)

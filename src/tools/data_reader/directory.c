@@ -483,6 +483,16 @@ int inspection_open(struct inspection *inspection, const char *path, char *error
     return 0;
 }
 
+bool inspection_is_possible(const char *path)
+{
+    struct inspection inspection;
+    if (inspection_open(&inspection, path, NULL, 0) != 0) {
+        return false;
+    }
+    inspection_done(&inspection);
+    return true;
+}
+
 static void print_progress(const struct inspection *inspection)
 {
     (void)fprintf(stderr, "\r%" PRIu64 " of %" PRIu64 " MiB ", inspection->bytes_read >> 20,

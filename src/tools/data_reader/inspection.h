@@ -106,6 +106,8 @@ struct inspection {
  */
 int inspection_open(struct inspection *inspection, const char *path, char *error,
                     size_t error_size);
+/* Whether `path` is a data directory that inspection_open accepts. */
+bool inspection_is_possible(const char *path);
 /* Reads the log and the snapshots. */
 void inspection_read(struct inspection *inspection);
 /* The same, with a progress line on a terminal if there is much to read. */

@@ -8,6 +8,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+bool history_skip_mark(struct history_visitor *, uint64_t, uint64_t)
+{
+    return true;
+}
+
 void history_add_range(struct history *history, const struct history_range *range)
 {
     history->ranges = memory_grow(history->ranges, (history->range_count + 1) * sizeof *range);

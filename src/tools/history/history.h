@@ -59,6 +59,9 @@ struct history_visitor {
     bool (*on_mark)(struct history_visitor *visitor, uint64_t index, uint64_t digest);
 };
 
+/* The on_mark of a visitor that needs no digests. */
+bool history_skip_mark(struct history_visitor *visitor, uint64_t index, uint64_t digest);
+
 /* The functions that can fail return false after history_fail. */
 struct history_source {
     /* Loads a base into a zeroed state, and leaves that zeroed after a failure. */

@@ -22,10 +22,7 @@
 /* Returns what the directory is, or NULL. */
 static const char *kind_of_place(const char *path)
 {
-    struct inspection inspection;
-    char ignored[HISTORY_ERROR_SIZE];
-    if (inspection_open(&inspection, path, ignored, sizeof ignored) == 0) {
-        inspection_done(&inspection);
+    if (inspection_is_possible(path)) {
         return "a data directory";
     }
     return archive_history_is_at(path) ? "an archive" : NULL;

@@ -254,20 +254,12 @@ static bool on_seam(struct history_visitor *visitor, const struct entry *entry, 
     return false;
 }
 
-static bool skip_mark(struct history_visitor *visitor, uint64_t index, uint64_t digest)
-{
-    (void)visitor;
-    (void)index;
-    (void)digest;
-    return true;
-}
-
 /* Other shards have the same chain and indexes, but only the parent has FREEZE at the seam. */
 static bool is_parent(struct history *history, const struct archive_chain *child)
 {
     const uint64_t seam = seam_of(child);
     const size_t count = count_earlier(history, child->tail.chain, seam);
-    struct freeze_search search = {.visitor = {on_seam, skip_mark}};
+    struct freeze_search search = {.visitor = {on_seam, history_skip_mark}};
     if (count > 0 && history->ranges[count - 1].last.index >= seam) {
         (void)history->source->read(history, &history->ranges[count - 1], seam, &search.visitor);
     }

@@ -16,13 +16,7 @@ static size_t count_subdirectories(const char *word)
         count = stat(path, &about) == 0 && S_ISDIR(about.st_mode) ? i + 1 : count;
         free(path);
     }
-    struct inspection inspection;
-    char ignored[HISTORY_ERROR_SIZE];
-    if (count > 0 && inspection_open(&inspection, word, ignored, sizeof ignored) == 0) {
-        inspection_done(&inspection);
-        return 0;
-    }
-    return count > 0 && archive_history_is_at(word) ? 0 : count;
+    return count > 0 && (inspection_is_possible(word) || archive_history_is_at(word)) ? 0 : count;
 }
 
 bool shard_places_find(struct shard_places *places, const char *word, char *error,

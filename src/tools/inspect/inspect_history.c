@@ -196,14 +196,6 @@ static bool on_entry(struct history_visitor *visitor, const struct entry *entry,
     return !is_finished(search) && !ferror(stdout);
 }
 
-static bool on_mark(struct history_visitor *visitor, uint64_t index, uint64_t digest)
-{
-    (void)visitor;
-    (void)index;
-    (void)digest;
-    return true;
-}
-
 /* Returns the entry after the newest base that precedes the search, or 0 to skip the range. */
 static uint64_t first_to_read(const struct search *search, const struct history *history)
 {
@@ -324,7 +316,8 @@ static bool print_history(struct search *search, struct history *history, bool l
 
 int inspect_history(const char *place, const struct options *options)
 {
-    struct search search = {.visitor = {on_entry, on_mark}, .progress = progress_of(false)};
+    struct search search = {.visitor = {on_entry, history_skip_mark},
+                            .progress = progress_of(false)};
     if (!read_options(&search, options)) {
         return EXIT_USAGE;
     }

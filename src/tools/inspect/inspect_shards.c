@@ -61,9 +61,7 @@ static int inspect_shard(const struct shard_places *places, size_t shard,
 static bool can_inspect(const struct shard_places *places, size_t shard)
 {
     char error[HISTORY_ERROR_SIZE];
-    struct inspection inspection;
-    if (inspection_open(&inspection, places->at[shard], error, sizeof error) == 0) {
-        inspection_done(&inspection);
+    if (inspection_is_possible(places->at[shard])) {
         return true;
     }
     struct history *history = shard_places_open(places, shard, error, sizeof error);

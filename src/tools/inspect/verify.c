@@ -134,8 +134,7 @@ static int verify_backup(const char *word, const char *unlisted)
             tool_error("verify", EXIT_USAGE, "only that backup was checked: %s", unlisted);
     }
     backup_file_close(&file);
-    return fflush(stdout) == 0 ? exit_status
-                               : tool_error("verify", EXIT_USAGE, "cannot write the output");
+    return inspect_flush("verify", exit_status);
 }
 
 /* ---- an archive ---- */
@@ -335,8 +334,7 @@ static int verify_directory(const char *path, const struct options *options)
     const int applied =
         options_number(options, OPTION_APPLY) != 0 ? apply_log(&inspection, &replay) : EXIT_DONE;
     print_verdict(&inspection);
-    const int verified = inspection_finish(&inspection, "verify");
-    return applied > verified ? applied : verified;
+    return worse(applied, inspection_finish(&inspection, "verify"));
 }
 
 /* Whether the directory has backups and no files of a server. */
@@ -348,12 +346,7 @@ static bool is_backup_directory(const char *path)
         return false;
     }
     backup_file_close(&newest);
-    struct inspection inspection;
-    if (inspection_open(&inspection, path, error, sizeof error) != 0) {
-        return true;
-    }
-    inspection_done(&inspection);
-    return false;
+    return !inspection_is_possible(path);
 }
 
 /* Whether the word names a directory or an S3 prefix that may have an archived log. */
@@ -364,16 +357,7 @@ static bool may_be_archive(const char *word)
         struct placed_backup named;
         return !backup_place_read_name(strrchr(word, '/') + 1, &named);
     }
-    char error[OPTIONS_ERROR_SIZE];
-    struct inspection inspection;
-    if (stat(word, &about) != 0 || !S_ISDIR(about.st_mode)) {
-        return false;
-    }
-    if (inspection_open(&inspection, word, error, sizeof error) != 0) {
-        return true;
-    }
-    inspection_done(&inspection);
-    return false;
+    return stat(word, &about) == 0 && S_ISDIR(about.st_mode) && !inspection_is_possible(word);
 }
 
 int verify_place(const char *word, const struct options *options)

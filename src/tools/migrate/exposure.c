@@ -8,11 +8,6 @@ const char exposure_sentence[] =
     "cluster with `kvapp client acl setuser default resetpass '>PASSWORD'`, and pass that password "
     "in KVAPP_PASSWORD. To let anyone read the data, add --publish-data";
 
-static bool is_error(const struct response *reply, const char *code)
-{
-    return reply->type == '-' && slice_has_prefix(reply->text, slice_of_string(code));
-}
-
 /* Reads a key without a login. `channel` is closed, and has the TLS settings. */
 static enum exposure probe(struct channel channel, const char *address)
 {
@@ -21,10 +16,10 @@ static enum exposure probe(struct channel channel, const char *address)
     const bool has_reply =
         channel_open(&channel, address) && channel_call(&channel, WORDS("GET", PROBED_KEY), &reply);
     const enum exposure exposure = !has_reply ? EXPOSES_NOTHING
-                                   : reply.type != '-' || is_error(&reply, "MOVED")
+                                   : reply.type != '-' || response_is_error(&reply, "MOVED")
                                        ? EXPOSES_ALL_KEYS
-                                   : is_error(&reply, "NOPERM") ? EXPOSES_SOME_KEYS
-                                                                : EXPOSES_NOTHING;
+                                   : response_is_error(&reply, "NOPERM") ? EXPOSES_SOME_KEYS
+                                                                         : EXPOSES_NOTHING;
     channel_close(&channel);
     return exposure;
 }

@@ -31,20 +31,12 @@ static bool on_entry(struct history_visitor *visitor, const struct entry *entry,
     return search->found == 0 && entry->index < search->mistake->last;
 }
 
-static bool on_mark(struct history_visitor *visitor, uint64_t index, uint64_t digest)
-{
-    (void)visitor;
-    (void)index;
-    (void)digest;
-    return true;
-}
-
 /* Returns the entry of the first match, or 0. */
 static uint64_t search_range(struct history *history, size_t at, const struct mistake *mistake)
 {
     const struct history_range *range = &history->ranges[at];
     struct search search = {
-        .visitor = {on_entry, on_mark}, .writes.on_write = on_write, .mistake = mistake};
+        .visitor = {on_entry, history_skip_mark}, .writes.on_write = on_write, .mistake = mistake};
     uint64_t from = larger(range->first.index + 1, mistake->first);
     for (size_t i = 0; i < history->base_count; i++) {
         const struct history_base *base = &history->bases[i];

@@ -367,15 +367,6 @@ bool etcd_source_lease_ttl(struct etcd_source *source, int64_t id, uint64_t *ret
     return true;
 }
 
-/* Calls a method without arguments. The caller frees the response. */
-static bool list(struct etcd_source *source, const char *method, struct buf *ret_response)
-{
-    const bool is_done = call(source, method, &(struct buf){0});
-    *ret_response = source->response;
-    source->response = (struct buf){0};
-    return is_done;
-}
-
 bool etcd_source_list_leases(struct etcd_source *source, struct buf *ids)
 {
     if (!call(source, "Lease/LeaseLeases", &(struct buf){0})) {
@@ -429,8 +420,9 @@ static void put_described(const struct etcd_source *source, uint32_t field, stru
 static bool put_all(struct etcd_source *source, uint32_t field, struct buf *out)
 {
     const bool is_role = field == IMPORT_ROLE;
-    struct buf names;
-    bool is_done = list(source, is_role ? "Auth/RoleList" : "Auth/UserList", &names);
+    bool is_done = call(source, is_role ? "Auth/RoleList" : "Auth/UserList", &(struct buf){0});
+    struct buf names = {0};
+    buf_move(&names, &source->response);
     struct reader reader = reader_of(buf_slice(&names));
     for (struct slice name; is_done && next_repeated(&reader, AUTH_LISTED, &name);) {
         struct buf request = {0};
