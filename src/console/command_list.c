@@ -48,12 +48,6 @@ static size_t count_words(struct slice rest)
     return take(&rest, ']') ? count : 0;
 }
 
-static bool changes_connection(struct slice name)
-{
-    return slice_is_word(name, "auth") || slice_is_word(name, "hello") ||
-           slice_is_word(name, "reset") || slice_is_word(name, "quit");
-}
-
 static const char *take_command(struct slice *rest, struct buf *word, struct buf *out)
 {
     const size_t count = count_words(*rest);
@@ -66,7 +60,7 @@ static const char *take_command(struct slice *rest, struct buf *word, struct buf
         CHECK(take(rest, i == 0 ? '[' : ',') && take_string(rest, &text));
         buf_clear(word);
         http_put_unescaped(text, '+', word);
-        if (i == 0 && changes_connection(buf_slice(word))) {
+        if (i == 0 && slice_is_one_of(buf_slice(word), "auth hello reset quit")) {
             return "AUTH, HELLO, RESET and QUIT are not available in the console, because each "
                    "request has its own connection";
         }

@@ -4,6 +4,7 @@
 #include "base/version.h"
 #include "cluster/peers/reports.h"
 #include "console/browse/browse.h"
+#include "console/browse/ticket.h"
 #include "console/command_route.h"
 #include "console/dashboard/history.h"
 #include "console/dashboard/http_activity.h"
@@ -249,7 +250,7 @@ static const struct http_site site = {
     .paths = paths,
     .path_count = sizeof paths / sizeof paths[0],
     .write_file = write_file,
-    .on_listen = browse_init,
+    .on_listen = ticket_offer,
     .takes_post = command_route_has_path,
     .route = route,
     .check_login = check_login,

@@ -105,11 +105,6 @@ bool browse_has_path(struct slice path)
 
 /* ---- the way to the ticket ---- */
 
-void browse_init(struct front *front)
-{
-    ticket_offer(front);
-}
-
 void browse_put_page_headers(const struct client_connection *connection,
                              const struct http_request *request, const struct http_page *page,
                              struct buf *out)

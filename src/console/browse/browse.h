@@ -12,9 +12,6 @@ struct http_request;
 struct request;
 struct result;
 
-/* Call it when the HTTP port opens. */
-void browse_init(struct front *front);
-
 bool browse_has_path(struct slice path);
 
 /* Appends PAGE_HEADERS. Those of an HTML page also let it fetch the ticket. */

@@ -290,8 +290,6 @@ size_t *reference_log_leader(struct reference_log *log, uint64_t term)
         memset(log->leaders + log->term_count, 0, (count - log->term_count) * sizeof *log->leaders);
         log->term_count = count;
     }
-    if (term > log->term_max) {
-        log->term_max = term;
-    }
+    log->term_max = larger(log->term_max, term);
     return &log->leaders[term];
 }

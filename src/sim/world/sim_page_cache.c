@@ -12,6 +12,7 @@
  */
 #include "sim/world/sim_page_cache.h"
 
+#include "base/amounts.h"
 #include "base/assert.h"
 #include "base/memory.h"
 
@@ -281,9 +282,7 @@ bool sim_page_cache_sync(struct sim_page_cache *content, uint64_t offset, uint64
     if (all) {
         list_tidy(content);
     }
-    if (end > content->size_at_rest) {
-        content->size_at_rest = end;
-    }
+    content->size_at_rest = larger(content->size_at_rest, end);
     return hit;
 }
 

@@ -169,11 +169,9 @@ enum object_result log_object_read_header(struct backup_place *place, struct log
     }
     char name[BACKUP_NAME_SIZE];
     struct buf bytes = {0};
-    if (s3_get_first(&place->s3, log_object_name(object, name), ARCHIVE_HEADER_SIZE, &bytes)) {
-        result = decode_header(place, object, buf_slice(&bytes), ret_header);
-    } else {
-        result = fail_to_read(place, name);
-    }
+    result = s3_get_first(&place->s3, log_object_name(object, name), ARCHIVE_HEADER_SIZE, &bytes)
+                 ? decode_header(place, object, buf_slice(&bytes), ret_header)
+                 : fail_to_read(place, name);
     buf_done(&bytes);
     return result;
 }

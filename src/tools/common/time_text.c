@@ -233,10 +233,8 @@ static bool parse_zone(const char *at, struct typed_time *typed)
     }
     int64_t hours;
     int64_t minutes = 0;
-    if (!take_number(&at, 1, 2, &hours)) {
-        return false;
-    }
-    if ((take_char(&at, ':') || *at != '\0') && !take_number(&at, 2, 2, &minutes)) {
+    if (!take_number(&at, 1, 2, &hours) ||
+        ((take_char(&at, ':') || *at != '\0') && !take_number(&at, 2, 2, &minutes))) {
         return false;
     }
     typed->has_offset = true;

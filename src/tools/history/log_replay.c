@@ -1,5 +1,6 @@
 #include "tools/history/log_replay.h"
 
+#include "base/fixed_text.h"
 #include "cluster/quarantine/crash_record.h"
 #include "cluster/quarantine/explain.h"
 #include "store/kv/kv.h"
@@ -39,10 +40,9 @@ bool log_replay_init(struct log_replay *replay, const char *path, const struct o
                  ? NULL
                  : parse_range(at, &replay->skipped[replay->skipped_count++]);
         if (at == NULL || (*at != ',' && *at != '\0')) {
-            (void)snprintf(error, error_size,
-                           "--skip takes up to %d indexes or ranges, such as 17 or 17-20,31",
-                           SKIPPED_RANGES_MAX);
-            return false;
+            return EXPLAINED(false, error, error_size,
+                             "--skip takes up to %d indexes or ranges, such as 17 or 17-20,31",
+                             SKIPPED_RANGES_MAX);
         }
         at = *at == ',' ? at + 1 : NULL;
     }
@@ -56,12 +56,12 @@ bool log_replay_check_skipped(const struct log_replay *replay, uint64_t first, u
         const struct index_range *range = &replay->skipped[i];
         if (range->first < first || range->last > last) {
             const bool is_early = range->first < first;
-            (void)snprintf(error, error_size, "entry %" PRIu64 " cannot be skipped: %s %" PRIu64,
-                           is_early ? range->first : range->last,
-                           is_early ? "the oldest snapshot already contains the entries up to"
-                                    : "the log ends with entry",
-                           is_early ? first - 1 : last);
-            return false;
+            return EXPLAINED(false, error, error_size,
+                             "entry %" PRIu64 " cannot be skipped: %s %" PRIu64,
+                             is_early ? range->first : range->last,
+                             is_early ? "the oldest snapshot already contains the entries up to"
+                                      : "the log ends with entry",
+                             is_early ? first - 1 : last);
         }
     }
     return true;

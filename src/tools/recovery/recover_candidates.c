@@ -1,5 +1,6 @@
 #include "tools/recovery/recover_candidates.h"
 
+#include "base/amounts.h"
 #include "tools/history/directory_history.h"
 #include "wire/peer_frames/membership.h"
 
@@ -68,9 +69,7 @@ static void take_what_is_there(struct recover_candidate *candidate, struct inspe
         candidate->oldest_base = history->ranges[history->range_count - 1].first.index;
     }
     history_free(history);
-    if (candidate->term < candidate->last_term) {
-        candidate->term = candidate->last_term;
-    }
+    candidate->term = larger(candidate->term, candidate->last_term);
 }
 
 void recover_candidate_read(struct recover_candidate *candidate, const char *path)

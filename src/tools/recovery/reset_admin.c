@@ -8,6 +8,7 @@
 #include "tools/recovery/recover_candidates.h"
 #include "tools/setup/handover.h"
 
+#include "base/fixed_text.h"
 #include "io/request_file.h"
 #include "server/admin_reset.h"
 
@@ -42,8 +43,8 @@ static bool find_password(const struct options *options, char ret_password[PASSW
     }
     uint8_t bytes[PASSWORD_BYTES];
     if (getentropy(bytes, sizeof bytes) != 0) {
-        (void)snprintf(error, error_size, "cannot generate a password: %s", strerror(errno));
-        return false;
+        return EXPLAINED(false, error, error_size, "cannot generate a password: %s",
+                         strerror(errno));
     }
     for (size_t i = 0; i < sizeof bytes; i++) {
         (void)snprintf(ret_password + 2 * i, 3, "%02x", bytes[i]);

@@ -30,9 +30,7 @@ static void fail(struct simulation *simulation, const struct operation_note *not
 
 void linearizable_log_note_committed(struct simulation *simulation, uint64_t index)
 {
-    if (index > simulation->workload->known_committed) {
-        simulation->workload->known_committed = index;
-    }
+    simulation->workload->known_committed = larger(simulation->workload->known_committed, index);
 }
 
 /* Checks that the index in a reply is between the two bounds. */

@@ -1,5 +1,6 @@
 #include "tools/backup/s3/request.h"
 
+#include "base/amounts.h"
 #include "base/fixed_text.h"
 #include "config/program/clock.h"
 #include "config/program/destination.h"
@@ -72,7 +73,7 @@ static bool back_off(struct s3 *s3, const struct s3_request *request)
     }
     uint64_t pause_ms = (uint64_t)FIRST_PAUSE_MS << request->retries;
     pause_ms += clock_now_ns() % (pause_ms / 2);
-    pause_ms = pause_ms > s3->retry_after_s * 1000 ? pause_ms : s3->retry_after_s * 1000;
+    pause_ms = larger(pause_ms, s3->retry_after_s * 1000);
     const uint64_t until_ns = clock_now_ns() + pause_ms * NS_PER_MS;
     while (clock_now_ns() < until_ns) {
         if (s3->interrupted != NULL && s3->interrupted()) {

@@ -20,10 +20,8 @@ static bool warn_if_fenced(struct etcd_follower *follower)
 bool etcd_follow(struct etcd_follower *follower)
 {
     const bool is_site = !follower->migration->url.is_etcd;
-    if (!etcd_follower_check_target(follower) || !etcd_follower_start(follower)) {
-        return false;
-    }
-    if (!is_site && !etcd_leases_announce_cut_over(follower, false)) {
+    if (!etcd_follower_check_target(follower) || !etcd_follower_start(follower) ||
+        (!is_site && !etcd_leases_announce_cut_over(follower, false))) {
         return false;
     }
     if (is_site && !target_record(&follower->migration->target, ETCD_LINK, LINK_RECORD_SITE, "0")) {

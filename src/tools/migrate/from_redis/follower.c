@@ -59,11 +59,9 @@ bool follower_poll(struct follower *follower)
         (void)channel_fail(&feed->channel, "it is no longer the primary");
     }
     const uint64_t committed = position_parse(applier->committed).offset;
-    if (applier_is_in(applier, LINK_PHASE_COPYING)) {
-        applier->lag = feed->written - feed->read;
-    } else {
-        applier->lag = feed->received.offset > committed ? feed->received.offset - committed : 0;
-    }
+    applier->lag = applier_is_in(applier, LINK_PHASE_COPYING)
+                       ? feed->written - feed->read
+                       : minus(feed->received.offset, committed);
     if (applier_is_in(applier, LINK_PHASE_FOLLOWING)) {
         feed_acknowledge(feed, committed);
     }

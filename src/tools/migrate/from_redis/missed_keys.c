@@ -112,11 +112,6 @@ static bool check_keys(struct search *search, struct response keys, struct buf *
     return is_read;
 }
 
-static bool catch_up(struct source *source)
-{
-    return shard_await_cluster(source, &source->shards[0]);
-}
-
 static bool on_page(struct scan *scan, struct response keys)
 {
     struct search *search = CONTAINER_OF(scan, struct search, scan);
@@ -124,7 +119,8 @@ static bool on_page(struct scan *scan, struct response keys)
     bool is_checked = check_keys(search, keys, &suspects);
     if (is_checked && suspects.size > 0) {
         keys.text = buf_slice(&suspects);
-        is_checked = catch_up(search->source) && check_keys(search, keys, NULL);
+        is_checked = shard_await_cluster(search->source, search->source->shards) &&
+                     check_keys(search, keys, NULL);
     }
     buf_done(&suspects);
     return is_checked;
@@ -185,7 +181,8 @@ bool missed_keys_check_rest(struct source *source)
         uint64_t at_source = 0;
         uint64_t in_cluster = 0;
         if (!count_keys(theirs, source->is_kvapp, &at_source) ||
-            (attempt > 0 && !catch_up(source)) || !count_keys(ours, true, &in_cluster)) {
+            (attempt > 0 && !shard_await_cluster(source, source->shards)) ||
+            !count_keys(ours, true, &in_cluster)) {
             return false;
         }
         if (at_source == in_cluster) {

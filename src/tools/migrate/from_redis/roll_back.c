@@ -271,10 +271,8 @@ bool source_reopen(void *context, bool has_diverged)
     struct source *source = context;
     struct channel *cluster = &source->migration->target.channel;
     struct response info = {0};
-    if (!source->is_kvapp && !check_no_other_primary(source)) {
-        return false;
-    }
-    if (has_diverged && !force_users(source)) {
+    if ((!source->is_kvapp && !check_no_other_primary(source)) ||
+        (has_diverged && !force_users(source))) {
         return false;
     }
     if (source->is_kvapp && has_diverged) {

@@ -14,12 +14,10 @@ enum { VALUE_SIZE = 64 };
 /* The settings of a source's search module. Redis 8 has them in CONFIG GET, and RediSearch 2 only
  * in FT.CONFIG GET, under other names. These functions print why they fail. */
 
-enum { SEARCH_VALUE_SIZE = 64 };
-
 /* The values for the settings that kvapp has. One is empty if the cluster should keep its own. */
 struct search_settings {
-    char dialect[SEARCH_VALUE_SIZE];
-    char timeout[SEARCH_VALUE_SIZE];
+    char dialect[VALUE_SIZE];
+    char timeout[VALUE_SIZE];
 };
 
 /* The settings that change what a query returns, and that kvapp cannot change. */
@@ -49,7 +47,7 @@ static const struct fixed_setting {
 
 /* The value is empty if the source does not report it. */
 static bool read_setting(struct source *source, const char *name, const char *old_name,
-                         char ret_value[SEARCH_VALUE_SIZE])
+                         char ret_value[VALUE_SIZE])
 {
     struct shard *shard = &source->shards[0];
     struct response reply = {0};
@@ -63,14 +61,14 @@ static bool read_setting(struct source *source, const char *name, const char *ol
         }
         value = response_field(response_next(&reply), old_name);
     }
-    text_copy_printable(ret_value, SEARCH_VALUE_SIZE, value.text);
+    text_copy_printable(ret_value, VALUE_SIZE, value.text);
     return true;
 }
 
 /* The scorer became a setting in Redis 8.4. */
 static bool check_scorer(struct source *source)
 {
-    char scorer[SEARCH_VALUE_SIZE];
+    char scorer[VALUE_SIZE];
     if (!read_setting(source, "search-default-scorer", "DEFAULT_SCORER", scorer)) {
         return false;
     }
@@ -86,7 +84,7 @@ static bool check_scorer(struct source *source)
 
 static bool check_fixed_settings(struct source *source)
 {
-    char value[SEARCH_VALUE_SIZE];
+    char value[VALUE_SIZE];
     for (size_t i = 0; i < sizeof fixed_settings / sizeof fixed_settings[0]; i++) {
         const struct fixed_setting *setting = &fixed_settings[i];
         if (!read_setting(source, setting->name, setting->old_name, value)) {

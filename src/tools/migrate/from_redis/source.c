@@ -168,13 +168,11 @@ bool shard_find_sentinels(struct shard *shard, bool *ret_has_sentinels)
 bool source_target_is_empty(struct target *target, bool *ret_is_empty)
 {
     struct response functions;
+    struct response indexes;
     uint64_t key_count = 0;
     if (!target_count_keys(target, &key_count) ||
-        !target_demand(target, WORDS("FUNCTION", "LIST"), &functions)) {
-        return migrate_fail_at(target);
-    }
-    struct response indexes;
-    if (!target_call(target, WORDS("KV.INDEXES"), &indexes)) {
+        !target_demand(target, WORDS("FUNCTION", "LIST"), &functions) ||
+        !target_call(target, WORDS("KV.INDEXES"), &indexes)) {
         return migrate_fail_at(target);
     }
     /* Even FLUSHALL keeps the indexes of shards. */
