@@ -10,6 +10,7 @@
  */
 #include "sim/world/sim_world.h"
 
+#include "base/amounts.h"
 #include "base/memory.h"
 
 #include <errno.h>
@@ -140,8 +141,7 @@ static void send_more(struct sim_stream *stream)
     while (stream->send_part < send->part_count) {
         const struct iovec *part = &send->parts[stream->send_part];
         size_t left = part->iov_len - stream->send_offset;
-        size_t room = sim_pipe_room(pipe);
-        size_t size = left < room ? left : room;
+        const size_t size = least(left, sim_pipe_room(pipe));
         if (size > 0) {
             sim_pipe_send(pipe, (const uint8_t *)part->iov_base + stream->send_offset, size);
             stream->send_offset += size;

@@ -27,6 +27,7 @@
 #include "base/memory.h"
 #include "base/prng.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -167,8 +168,8 @@ static void on_reply(struct kvapp_request *request, const struct kvapp_reply *re
 static void show_progress(const struct bench *bench, uint64_t elapsed_ns)
 {
     const struct phase *phase = &bench->phase;
-    (void)fprintf(stderr, "\r%s: %llu of %llu, %.0f/s   ", phase->name,
-                  (unsigned long long)phase->answered, (unsigned long long)phase->total,
+    (void)fprintf(stderr, "\r%s: %" PRIu64 " of %" PRIu64 ", %.0f/s   ", phase->name,
+                  phase->answered, phase->total,
                   (double)phase->answered * 1e9 / (double)elapsed_ns);
     (void)fflush(stderr);
 }
@@ -243,8 +244,7 @@ static int prepare(struct bench *bench, bool talks)
         struct phase fill = {
             .name = "fill", .operation = BENCH_PUT, .in_order = true, .total = plan->key_space};
         if (talks) {
-            (void)printf("writing %llu keys first (not measured)\n",
-                         (unsigned long long)plan->key_space);
+            (void)printf("writing %" PRIu64 " keys first (not measured)\n", plan->key_space);
             (void)fflush(stdout);
         }
         int err = run_phase(bench, fill);
@@ -376,9 +376,9 @@ static int plan_from_options(const struct options *options, struct bench_plan *r
     uint64_t values_mib = (plan.clients * plan.pipeline * plan.value_size) >> 20;
     if (values_mib > VALUES_SIZE_MAX_MIB) {
         return tool_error("bench", EXIT_USAGE,
-                          "--clients times --pipeline times --value-size is %llu MiB in flight; "
-                          "the limit is %d MiB",
-                          (unsigned long long)values_mib, VALUES_SIZE_MAX_MIB);
+                          "--clients times --pipeline times --value-size is %" PRIu64
+                          " MiB in flight; the limit is %d MiB",
+                          values_mib, VALUES_SIZE_MAX_MIB);
     }
     *ret_plan = plan;
     return EXIT_DONE;

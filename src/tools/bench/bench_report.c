@@ -1,5 +1,6 @@
 #include "tools/bench/bench.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 /* Returns `amount` divided by the duration of the run. */
@@ -28,11 +29,11 @@ static void print_text(FILE *out, const struct bench_plan *plan, const struct be
     char name[16];
     workload_name(plan, name);
     (void)fprintf(out,
-                  "%s: %llu requests, %llu clients, %llu in flight each, values of %llu bytes, "
-                  "%llu keys\n",
-                  name, (unsigned long long)plan->requests, (unsigned long long)plan->clients,
-                  (unsigned long long)plan->pipeline, (unsigned long long)plan->value_size,
-                  (unsigned long long)plan->key_space);
+                  "%s: %" PRIu64 " requests, %" PRIu64 " clients, %" PRIu64
+                  " in flight each, values of %" PRIu64 " bytes, "
+                  "%" PRIu64 " keys\n",
+                  name, plan->requests, plan->clients, plan->pipeline, plan->value_size,
+                  plan->key_space);
     (void)fprintf(out, "  speed    %.0f ops/s in %.3f s\n", per_second(result, latencies->count),
                   (double)result->nanoseconds / 1e9);
     (void)fprintf(out, "  latency  mean %.3f ms, p50 %.3f, p99 %.3f, p99.9 %.3f, max %.3f\n",
@@ -45,21 +46,20 @@ static void print_text(FILE *out, const struct bench_plan *plan, const struct be
                       result->shards, per_second(result, result->log_syncs),
                       entries_per_sync(result));
     } else if (result->has_log) {
-        (void)fprintf(out, "  leader   %llu: %.0f fsyncs/s, %.1f log entries per fsync\n",
-                      (unsigned long long)result->leader, per_second(result, result->log_syncs),
+        (void)fprintf(out, "  leader   %" PRIu64 ": %.0f fsyncs/s, %.1f log entries per fsync\n",
+                      result->leader, per_second(result, result->log_syncs),
                       entries_per_sync(result));
     } else {
         (void)fprintf(out, "  leader   changed or unknown; no fsync statistics\n");
     }
     uint64_t errors = result->failed + result->wrong;
-    (void)fprintf(out, "  errors   %llu", (unsigned long long)errors);
+    (void)fprintf(out, "  errors   %" PRIu64, errors);
     if (result->failed > 0) {
-        (void)fprintf(out, "; %llu failed, first: %s", (unsigned long long)result->failed,
+        (void)fprintf(out, "; %" PRIu64 " failed, first: %s", result->failed,
                       kvapp_err_sentence(result->failure));
     }
     if (result->wrong > 0) {
-        (void)fprintf(out, "; %llu wrong, first: %s", (unsigned long long)result->wrong,
-                      result->complaint);
+        (void)fprintf(out, "; %" PRIu64 " wrong, first: %s", result->wrong, result->complaint);
     }
     (void)fputc('\n', out);
 }

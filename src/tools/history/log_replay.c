@@ -1,5 +1,6 @@
 #include "tools/history/log_replay.h"
 
+#include "base/amounts.h"
 #include "base/fixed_text.h"
 #include "cluster/quarantine/crash_record.h"
 #include "cluster/quarantine/explain.h"
@@ -135,8 +136,7 @@ static uint64_t memory_max(void)
     io_memory(NULL, &memory);
     uint64_t most = UINT64_MAX;
     for (size_t i = 0; i < memory.limit_count; i++) {
-        const uint64_t limit = io_resident_bytes() + memory.limits[i].available / 8 * 7;
-        most = limit < most ? limit : most;
+        most = least(most, io_resident_bytes() + memory.limits[i].available / 8 * 7);
     }
     return most;
 }

@@ -18,6 +18,7 @@
 #include "tools/undo/etcd_operations.h"
 
 #include <stdlib.h>
+#include <unistd.h>
 
 enum {
     TXN_KEYS_MAX = 120, /* By default, a Txn may have 128 operations. */
@@ -81,8 +82,7 @@ static int call(struct etcd_writer *writer, const char *method, struct slice *re
         if (!is_transient || clock_now_ns() >= until_ns || gives_up(writer)) {
             return status;
         }
-        const struct timespec pause = {.tv_nsec = RETRY_MS * 1000L * 1000};
-        (void)nanosleep(&pause, NULL);
+        (void)usleep(RETRY_MS * 1000);
     }
 }
 

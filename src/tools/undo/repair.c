@@ -10,6 +10,7 @@
 #include "tools/shell/status/info.h"
 
 #include <inttypes.h>
+#include <unistd.h>
 
 enum {
     FOLLOW_EVERY_MS = 250,  /* Older plans meet more tombstones of other keys. */
@@ -85,8 +86,7 @@ static void follow(struct repair *repair, bool is_between_rounds)
                                                  allows_gap && is_between_rounds)) &&
            clock_now_ns() - began_ns <
                (interrupt_pending() ? INTERRUPTED_MS : writer->timeout_ms) * 1000000ULL) {
-        const struct timespec pause = {.tv_nsec = RETRY_MS * 1000L * 1000};
-        (void)nanosleep(&pause, NULL);
+        (void)usleep(RETRY_MS * 1000);
     }
     const bool has_failed =
         is_transient(err) || err == KV_ERR_MISMATCH || (err != 0 && !allows_gap);

@@ -144,9 +144,8 @@ static int check_cluster_id(struct undo_replay *replay, struct kvapp_client *cli
         err = read_etcd_cluster_id(client, &id);
     }
     if (err != 0) {
-        (void)snprintf(replay->obstacle, sizeof replay->obstacle, "%s: %s", kvapp_err_sentence(err),
-                       kvapp_client_error(client));
-        return err;
+        return EXPLAINED(err, replay->obstacle, sizeof replay->obstacle, "%s: %s",
+                         kvapp_err_sentence(err), kvapp_client_error(client));
     }
     return id == replay->cluster_id ? 0 : KV_ERR_MISMATCH;
 }

@@ -11,6 +11,7 @@
  * "Authorization: Bearer SECRET". Pages from other sites do not know the secret. They cannot read
  * this page either, because the Host header must be 127.0.0.1 or localhost.
  */
+#include "base/amounts.h"
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/number.h"
@@ -76,10 +77,8 @@ static void answer_text(struct answer *answer, int status, const char *sentence)
 
 static void answer_run(struct web *web, const uint64_t *numbers, struct answer *answer)
 {
-    const uint64_t now_us = replay_now_us(web->replay);
     const uint64_t until_us = numbers[1];
-    const uint64_t furthest_us = now_us + ADVANCE_US_MAX;
-    replay_advance(web->replay, until_us < furthest_us ? until_us : furthest_us);
+    replay_advance(web->replay, least(until_us, replay_now_us(web->replay) + ADVANCE_US_MAX));
     answer->status = 200;
     answer->type = "application/json";
     struct buf *out = &answer->body;

@@ -348,11 +348,7 @@ static bool force_shards(struct source *source)
         hand_over.parts[hand_over.part_count++] =
             (struct hand_over_part){migration_target(migration, i), &links[i]};
     }
-    if (!hand_over_force_back(&hand_over)) {
-        return false;
-    }
-    conclude_forced(source);
-    return true;
+    return hand_over_force_back(&hand_over);
 }
 
 /* A kvapp source without a fence has either been reopened, or has returned after a failure. Then
@@ -376,11 +372,7 @@ static bool force(struct source *source)
                     "cluster.");
     }
     struct hand_over hand_over = source_hand_over(source);
-    if (!hand_over_force_back(&hand_over)) {
-        return false;
-    }
-    conclude_forced(source);
-    return true;
+    return hand_over_force_back(&hand_over);
 }
 
 bool source_roll_back(struct source *source)
@@ -390,7 +382,12 @@ bool source_roll_back(struct source *source)
     struct response reply;
     if (options_number(migration->options, OPTION_FORCE) != 0) {
         const bool lists_shards = migration->target.shard_count > 0;
-        return may_force(source) && (lists_shards ? force_shards(source) : force(source));
+        const bool is_forced =
+            may_force(source) && (lists_shards ? force_shards(source) : force(source));
+        if (is_forced) {
+            conclude_forced(source);
+        }
+        return is_forced;
     }
     if (!source_load_links(source)) {
         return migrate_fail("nothing was rolled back. If the cluster is down, add --force, which "

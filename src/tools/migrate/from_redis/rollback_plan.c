@@ -179,7 +179,7 @@ static void decide_separate(const struct user_pair *pair, struct user_step *step
 static void decide_unchanged(const struct user_pair *pair, struct user_step *step)
 {
     char digest[DIGEST_SIZE];
-    user_digest_at_source(pair->at_source, digest);
+    user_digest_of(pair->at_source, digest);
     if (!pair->is_same_login) {
         block(step, "has another login at the source, although it has not changed in the cluster. "
                     "Set the same passwords on both sides, or delete it at the source to have it "

@@ -179,7 +179,7 @@ static bool update_baseline(struct user_rollback *rollback)
         if (digest != NULL) {
             record.origin = origin_after(rollback, name);
             text_copy(record.in_cluster, DIGEST_SIZE, *digest);
-            user_digest_at_source(user_table_find(&at_source, name), record.at_source);
+            user_digest_of(user_table_find(&at_source, name), record.at_source);
         }
         is_done = plan->steps[i].action == ACTION_KEEP ||
                   user_records_write(&rollback->users.baseline, name, &record);

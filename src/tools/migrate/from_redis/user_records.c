@@ -68,7 +68,7 @@ bool user_records_write(const struct user_records *records, const char *name,
 
 /* ---- digests ---- */
 
-static void put_digest(const struct slice *text, char ret_digest[DIGEST_SIZE])
+void user_digest_of(const struct slice *text, char ret_digest[DIGEST_SIZE])
 {
     ret_digest[0] = '\0';
     if (text != NULL) {
@@ -82,13 +82,8 @@ bool user_digest_in_cluster(struct target *target, const char *name, char ret_di
     if (!target_demand(target, WORDS("ACL", "GETUSER", name), ret_user)) {
         return false;
     }
-    put_digest(ret_user->number > 0 ? &ret_user->text : NULL, ret_digest);
+    user_digest_of(ret_user->number > 0 ? &ret_user->text : NULL, ret_digest);
     return true;
-}
-
-void user_digest_at_source(const struct slice *rules, char ret_digest[DIGEST_SIZE])
-{
-    put_digest(rules, ret_digest);
 }
 
 bool user_is_login(const struct channel *channel, const char *name)
@@ -120,7 +115,7 @@ static bool store_user(const struct user_records *baseline, const struct user_re
         record.origin = at_source != NULL && !acl_same_login(user->text, *at_source)
                             ? ORIGIN_SEPARATE
                             : ORIGIN_OWN;
-        user_digest_at_source(at_source, record.at_source);
+        user_digest_of(at_source, record.at_source);
         if (!user_digest_in_cluster(baseline->target, user->name, record.in_cluster, &reply)) {
             return false;
         }

@@ -57,7 +57,7 @@ bool user_records_write(const struct user_records *records, const char *name,
 /* Both digests are empty if the user does not exist. `ret_user` gets the reply to ACL GETUSER. */
 bool user_digest_in_cluster(struct target *target, const char *name, char ret_digest[DIGEST_SIZE],
                             struct response *ret_user);
-void user_digest_at_source(const struct slice *rules, char ret_digest[DIGEST_SIZE]);
+void user_digest_of(const struct slice *rules, char ret_digest[DIGEST_SIZE]);
 
 /* Whether the channel logs in as this user. */
 bool user_is_login(const struct channel *channel, const char *name);

@@ -95,7 +95,7 @@ static bool write_user(struct user_copy *copy, const struct known_user *user, st
     if (!is_sent) {
         return false;
     }
-    user_digest_at_source(reply.type == '-' ? NULL : original, record.at_source);
+    user_digest_of(reply.type == '-' ? NULL : original, record.at_source);
     if (reply.type == '-') {
         LOSE(copy, user->name, "the cluster refuses it (%.*s)", SHOWN(reply.text));
     }
@@ -147,7 +147,7 @@ static bool update_user(struct user_copy *copy, const struct known_user *user, s
 {
     const bool is_new = user->digest[0] == '\0';
     char at_source[DIGEST_SIZE];
-    user_digest_at_source(&rules, at_source);
+    user_digest_of(&rules, at_source);
     if (copy->requires_login && acl_is_open(rules)) {
         NOTE(copy,
              "Warning: the user %s has no password, so its copy lets anyone log in to the "
