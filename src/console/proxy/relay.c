@@ -239,28 +239,13 @@ static void step_responding(struct relay *relay)
 
 /* ---- connections ---- */
 
-static void step_phase(struct relay *relay)
-{
-    switch (relay->phase) {
-    case RELAY_READING:
-        step_reading(relay);
-        break;
-    case RELAY_CONNECTING:
-        step_connecting(relay);
-        break;
-    case RELAY_WAITING:
-        step_waiting(relay);
-        break;
-    case RELAY_RESPONDING:
-        step_responding(relay);
-        break;
-    case RELAY_CLOSING:
-        step_closing(relay);
-        break;
-    case RELAY_CLOSED:
-        break;
-    }
-}
+typedef void (*step_fn)(struct relay *relay);
+
+static const step_fn steps[] = {
+    [RELAY_READING] = step_reading, [RELAY_CONNECTING] = step_connecting,
+    [RELAY_WAITING] = step_waiting, [RELAY_RESPONDING] = step_responding,
+    [RELAY_CLOSING] = step_closing,
+};
 
 static void step(struct relay *relay)
 {
@@ -269,7 +254,7 @@ static void step(struct relay *relay)
     }
     while (relay->phase != RELAY_CLOSED) {
         const enum relay_phase before = relay->phase;
-        step_phase(relay);
+        steps[before](relay);
         if (relay->phase == before) {
             break;
         }

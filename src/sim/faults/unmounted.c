@@ -17,24 +17,18 @@ enum {
     DATA_SERVER_DOWN_US = 3 * SECOND_US, /* The other servers must remember it while it is down. */
 };
 
-enum stage {
-    STAGE_QUIET,
-    STAGE_DATA_SERVER_UP,
-    STAGE_DATA_SERVER_DOWN,
-};
-
 struct unmounted {
     struct simulation *simulation;
     struct sim_event next;
-    bool injected; /* this fault has already happened in this run */
-    enum stage stage;
+    bool injected;              /* this fault has already happened in this run */
     struct server *data_server; /* the server that keeps its disk */
 };
 
-static void schedule_next(struct unmounted *unmounted, uint64_t us)
+static void schedule_next(struct unmounted *unmounted, void (*stage)(struct sim_event *event),
+                          uint64_t us)
 {
-    struct sim_world *world = unmounted->simulation->world;
-    sim_world_schedule_in(world, &unmounted->next, us);
+    unmounted->next.run = stage;
+    sim_world_schedule_in(unmounted->simulation->world, &unmounted->next, us);
 }
 
 /* ---- choosing the servers ---- */
@@ -115,8 +109,27 @@ static uint32_t choose(struct simulation *simulation, const struct server *data_
 
 /* ---- the stages ---- */
 
-static void begin(struct unmounted *unmounted)
+static void end(struct sim_event *event)
 {
+    struct unmounted *unmounted = CONTAINER_OF(event, struct unmounted, next);
+    struct simulation *simulation = unmounted->simulation;
+    for (size_t i = 0; i < simulation->cluster->count; i++) {
+        cluster_mount(&simulation->cluster->servers[i],
+                      simulation_draw_wide(simulation, 1000, DOWN_US_MAX));
+    }
+    simulation->quiet = false;
+}
+
+static void stop_data_server(struct sim_event *event)
+{
+    struct unmounted *unmounted = CONTAINER_OF(event, struct unmounted, next);
+    cluster_crash(unmounted->data_server, SIM_CRASH_KILL, DATA_SERVER_DOWN_US);
+    schedule_next(unmounted, end, DATA_SERVER_DOWN_US);
+}
+
+static void begin(struct sim_event *event)
+{
+    struct unmounted *unmounted = CONTAINER_OF(event, struct unmounted, next);
     struct simulation *simulation = unmounted->simulation;
     struct server *data_server = draw_data_server(simulation);
     uint32_t listed = draw_list(simulation);
@@ -138,41 +151,7 @@ static void begin(struct unmounted *unmounted)
         }
     }
     unmounted->data_server = data_server;
-    unmounted->stage = STAGE_DATA_SERVER_UP;
-    schedule_next(unmounted, DOWN_US_MAX + DATA_SERVER_UP_US);
-}
-
-static void stop_data_server(struct unmounted *unmounted)
-{
-    cluster_crash(unmounted->data_server, SIM_CRASH_KILL, DATA_SERVER_DOWN_US);
-    unmounted->stage = STAGE_DATA_SERVER_DOWN;
-    schedule_next(unmounted, DATA_SERVER_DOWN_US);
-}
-
-static void end(struct unmounted *unmounted)
-{
-    struct simulation *simulation = unmounted->simulation;
-    for (size_t i = 0; i < simulation->cluster->count; i++) {
-        cluster_mount(&simulation->cluster->servers[i],
-                      simulation_draw_wide(simulation, 1000, DOWN_US_MAX));
-    }
-    simulation->quiet = false;
-}
-
-static void next_stage(struct sim_event *event)
-{
-    struct unmounted *unmounted = CONTAINER_OF(event, struct unmounted, next);
-    switch (unmounted->stage) {
-    case STAGE_QUIET:
-        begin(unmounted);
-        break;
-    case STAGE_DATA_SERVER_UP:
-        stop_data_server(unmounted);
-        break;
-    case STAGE_DATA_SERVER_DOWN:
-        end(unmounted);
-        break;
-    }
+    schedule_next(unmounted, stop_data_server, DOWN_US_MAX + DATA_SERVER_UP_US);
 }
 
 bool unmounted_may_inject(const struct unmounted *unmounted)
@@ -184,13 +163,13 @@ void unmounted_inject(struct unmounted *unmounted)
 {
     unmounted->injected = true;
     unmounted->simulation->quiet = true;
-    schedule_next(unmounted, QUIET_US);
+    schedule_next(unmounted, begin, QUIET_US);
 }
 
 void unmounted_heal(struct unmounted *unmounted)
 {
     sim_world_cancel(unmounted->simulation->world, &unmounted->next);
-    end(unmounted);
+    end(&unmounted->next);
 }
 
 /* ---- creation and end ---- */
@@ -199,6 +178,5 @@ struct unmounted *unmounted_new(struct simulation *simulation)
 {
     struct unmounted *unmounted = arena_new(&simulation->arena, 1, sizeof *unmounted);
     unmounted->simulation = simulation;
-    unmounted->next.run = next_stage;
     return unmounted;
 }

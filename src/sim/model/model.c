@@ -1,5 +1,6 @@
 #include "sim/model/model.h"
 
+#include "base/arena.h"
 #include "base/limits.h"
 #include "base/memory.h"
 #include "sim/model/model_parts.h"
@@ -29,9 +30,7 @@ struct model {
     struct model_expired *expired; /* the keys that expired with the newest entry */
     size_t expired_count;
     size_t expired_capacity;
-    uint8_t **made; /* values that the model has computed; all others point into log entries */
-    size_t made_count;
-    size_t made_capacity;
+    struct arena made;  /* values that the model has computed; all others point into log entries */
     struct buf replies; /* the replies of the newest batch */
     /* batches that are applied with the next entry, and the entry of the last one; 0: none */
     struct slice series[SERIES_COUNT_MAX];
@@ -55,10 +54,7 @@ void model_free(struct model *model)
     model_sessions_done(&model->sessions);
     model_uploads_done(&model->uploads);
     free(model->keys);
-    for (size_t i = 0; i < model->made_count; i++) {
-        free(model->made[i]);
-    }
-    free(model->made);
+    arena_done(&model->made);
     free(model->expired);
     buf_done(&model->replies);
     free(model);
@@ -314,12 +310,9 @@ static void make_value(struct model *model, uint64_t index, const struct command
                        struct slice front, struct slice back)
 {
     const struct version *version = present(model, command);
-    uint8_t *value = memory_new(1, front.size + back.size + 1);
+    uint8_t *value = arena_new(&model->made, 1, front.size + back.size + 1);
     memcpy(value, front.size == 0 ? (const void *)"" : front.data, front.size);
     memcpy(value + front.size, back.size == 0 ? (const void *)"" : back.data, back.size);
-    model->made = memory_make_room(model->made, model->made_count, &model->made_capacity,
-                                   sizeof *model->made);
-    model->made[model->made_count++] = value;
     const struct version written = {
         .index = index,
         .present = true,
