@@ -178,9 +178,8 @@ int client_new_on(struct io *io, const struct kvapp_client_options *options,
     return 0;
 }
 
-static void ignore_reply(void *context, const struct kvapp_reply *reply)
+static void ignore_reply(void *context, const struct kvapp_reply *)
 {
-    (void)reply;
     *(bool *)context = true;
 }
 

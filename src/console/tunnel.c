@@ -15,10 +15,8 @@ static void refuse(struct client_connection *connection, const char *sentence)
     connection_end(connection);
 }
 
-static void turn_away(struct client_connection *connection, struct slice bytes,
-                      const char *sentence)
+static void turn_away(struct client_connection *connection, struct slice, const char *sentence)
 {
-    (void)bytes;
     refuse(connection, sentence);
 }
 
@@ -54,9 +52,8 @@ static void close_state(struct client_connection *connection)
     free(connection->state);
 }
 
-static size_t partial_size(const struct client_connection *connection)
+static size_t partial_size(const struct client_connection *)
 {
-    (void)connection;
     return 0;
 }
 

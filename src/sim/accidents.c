@@ -121,12 +121,11 @@ static void encode(enum operation operation, size_t number, struct buf *out)
     command_encode(&(struct command){.operation = operation, .key = slice_of_string(key)}, out);
 }
 
-static void on_written(struct kvapp_proposal *proposal, int status, uint64_t revision)
+static void on_written(struct kvapp_proposal *proposal, int status, uint64_t)
 {
     struct write *write = CONTAINER_OF(proposal, struct write, proposal);
     struct accidents *run = write->leader->run;
     struct simulation *simulation = &run->simulation;
-    (void)revision;
     if (status != 0 || write->leader->base.muted) {
         return;
     }

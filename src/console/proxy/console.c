@@ -149,9 +149,8 @@ static int report_client_error(enum exit_status exit_status, int err, const char
                       advice == NULL ? "" : "; ", advice == NULL ? "" : advice);
 }
 
-static bool is_interrupted(void *context)
+static bool is_interrupted(void *)
 {
-    (void)context;
     return interrupt_pending();
 }
 

@@ -302,11 +302,10 @@ static void make_room(struct relays *relays)
     }
 }
 
-static void on_accepted(struct io_accept *accept, struct io_stream *stream, int64_t error)
+static void on_accepted(struct io_accept *accept, struct io_stream *stream, int64_t)
 {
     struct relays *relays = CONTAINER_OF(accept, struct relays, accept);
     struct wires *wires = relays->routes->upstreams->wires;
-    (void)error;
     if (stream == NULL) {
         return;
     }

@@ -102,9 +102,8 @@ static int begin_chain(struct archive_client *archiver)
     return err;
 }
 
-static bool on_entries(struct log_fetch *fetch, struct slice entries, const struct log_cursor *last)
+static bool on_entries(struct log_fetch *fetch, struct slice entries, const struct log_cursor *)
 {
-    (void)last;
     archive_writer_add(&CONTAINER_OF(fetch, struct archive_client, fetch)->writer, entries);
     return true;
 }

@@ -145,9 +145,8 @@ static const char *fill_plan(const struct options *options, struct sim_plan *pla
     return NULL;
 }
 
-static void print_trace(void *context, enum trace_level level, const char *line)
+static void print_trace(void *context, enum trace_level, const char *line)
 {
-    (void)level;
     (void)fprintf(context, "%s\n", line);
 }
 

@@ -85,10 +85,9 @@ static void on_sent(struct io_send *send, int64_t result)
     }
 }
 
-static void on_connected(struct io_connect *connect, struct io_stream *stream, int64_t result)
+static void on_connected(struct io_connect *connect, struct io_stream *stream, int64_t)
 {
     struct tcp_link *link = CONTAINER_OF(connect, struct tcp_link, connect);
-    (void)result;
     link->stream = stream;
     if (link->state == LINK_CLOSING && stream != NULL) {
         link->close.on_done = on_closed;

@@ -30,12 +30,9 @@ static void take_output(struct grpc_link *link)
     }
 }
 
-static ssize_t on_data_wanted(nghttp2_session *session, int32_t stream, uint8_t *bytes, size_t size,
-                              uint32_t *flags, nghttp2_data_source *source, void *context)
+static ssize_t on_data_wanted(nghttp2_session *, int32_t, uint8_t *bytes, size_t size,
+                              uint32_t *flags, nghttp2_data_source *source, void *)
 {
-    (void)session;
-    (void)stream;
-    (void)context;
     struct grpc_call *call = source->ptr;
     if (call->out.size == 0) {
         return NGHTTP2_ERR_DEFERRED;
@@ -62,11 +59,8 @@ void grpc_call_send(struct grpc_link *link, struct grpc_call *call, struct slice
 /* ---- receiving ---- */
 
 static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *name,
-                     size_t name_size, const uint8_t *value, size_t value_size, uint8_t flags,
-                     void *context)
+                     size_t name_size, const uint8_t *value, size_t value_size, uint8_t, void *)
 {
-    (void)flags;
-    (void)context;
     struct grpc_call *call = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
     if (slice_equal(slice_of(name, name_size), slice_of_string("grpc-status"))) {
         call->status = (int)strtol((const char *)value, NULL, 10);
@@ -76,11 +70,9 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     return 0;
 }
 
-static int on_data(nghttp2_session *session, uint8_t flags, int32_t stream, const uint8_t *bytes,
-                   size_t size, void *context)
+static int on_data(nghttp2_session *session, uint8_t, int32_t stream, const uint8_t *bytes,
+                   size_t size, void *)
 {
-    (void)flags;
-    (void)context;
     struct grpc_call *call = nghttp2_session_get_stream_user_data(session, stream);
     buf_append(&call->in, bytes, size);
     while (call->in.size >= PREFIX_SIZE) {
@@ -94,9 +86,8 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t stream, cons
     return 0;
 }
 
-static int on_stream_closed(nghttp2_session *session, int32_t stream, uint32_t error, void *context)
+static int on_stream_closed(nghttp2_session *session, int32_t stream, uint32_t, void *context)
 {
-    (void)error;
     const struct grpc_link *link = context;
     struct grpc_call *call = nghttp2_session_get_stream_user_data(session, stream);
     if (call != NULL && !call->needs_leader &&
@@ -110,10 +101,8 @@ static int on_stream_closed(nghttp2_session *session, int32_t stream, uint32_t e
     return 0;
 }
 
-static int on_invalid_frame(nghttp2_session *session, const nghttp2_frame *frame, int error,
-                            void *context)
+static int on_invalid_frame(nghttp2_session *, const nghttp2_frame *frame, int error, void *context)
 {
-    (void)session;
     simulation_fail(((struct grpc_link *)context)->link.simulation, "etcd",
                     "a server sends an invalid frame of type %d: %s", frame->hd.type,
                     nghttp2_strerror(error));

@@ -85,23 +85,19 @@ static void next_stall_tick(struct tcp_link *link)
     }
 }
 
-static size_t on_script_reply(struct tcp_link *link, struct slice bytes)
+static size_t on_script_reply(struct tcp_link *, struct slice bytes)
 {
-    (void)link;
     return bytes.size;
 }
 
-static void on_script_lost(struct tcp_link *link)
+static void on_script_lost(struct tcp_link *)
 {
-    (void)link;
 }
 
 /* ---- transfers ---- */
 
-static void on_transfer_response(struct grpc_call *call, struct slice response)
+static void on_transfer_response(struct grpc_call *, struct slice)
 {
-    (void)call;
-    (void)response;
 }
 
 static void on_transfer_end(struct grpc_call *call)

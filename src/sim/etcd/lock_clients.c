@@ -382,9 +382,8 @@ static void next(struct tcp_link *link)
 }
 
 /* Claims what these clients, or the leader for their leases, have logged. */
-static bool intercept(void *state, const struct client_entry *entry)
+static bool intercept(void *, const struct client_entry *entry)
 {
-    (void)state;
     return entry->command != NULL && command_is_internal(entry->command);
 }
 

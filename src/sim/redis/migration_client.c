@@ -70,10 +70,9 @@ static uint64_t stored_number(const struct migration_client *client, const char 
 }
 
 /* Checks the reference state. The model must ignore all entries. */
-static bool intercept(void *state, const struct client_entry *entry)
+static bool intercept(void *state, const struct client_entry *)
 {
     const struct migration_client *client = state;
-    (void)entry;
     const uint64_t position = committed_position(client);
     const uint64_t count = stored_number(client, "count");
     const uint64_t last = stored_number(client, "last");

@@ -389,10 +389,9 @@ static bool has_expired_keys(const void *state)
            newest_shelf(clients)->due_ms;
 }
 
-static void check_state(void *state, uint64_t index)
+static void check_state(void *state, uint64_t)
 {
     struct search_clients *clients = state;
-    (void)index;
     if (clients->has_changed || has_expired_keys(clients)) {
         add_state(clients, *newest_shelf(clients));
     }

@@ -217,9 +217,8 @@ static size_t on_received(struct tcp_link *link, struct slice bytes)
 
 /* ---- the client ---- */
 
-static bool intercept(void *state, const struct client_entry *entry)
+static bool intercept(void *, const struct client_entry *entry)
 {
-    (void)state;
     return entry->command != NULL && command_first(entry->command).database == DATABASE;
 }
 

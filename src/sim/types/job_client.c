@@ -193,9 +193,8 @@ static bool is_own(const struct command *command)
     return unmodelled_command(command, DATABASE);
 }
 
-static bool intercept(void *state, const struct client_entry *entry)
+static bool intercept(void *, const struct client_entry *entry)
 {
-    (void)state;
     return entry->command != NULL && is_own(entry->command);
 }
 

@@ -141,9 +141,8 @@ static void say_step(struct report *report, unsigned server, const char *text)
  *        1.220623 native: client 5: operation 16, put key-05: OK, revision 3, count 0
  *        1.220623 FAILED: durability: server 1 has lost entry 12
  */
-static void on_line(void *context, enum trace_level level, const char *line)
+static void on_line(void *context, enum trace_level, const char *line)
 {
-    (void)level;
     struct report *report = context;
     unsigned server = 0;
     int size = 0;

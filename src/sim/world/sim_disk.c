@@ -443,9 +443,8 @@ void sim_disk_visit(struct sim_disk *disk, sim_visit_fn visit, void *context)
     }
 }
 
-static bool sync_content(void *context, const char *path, struct sim_inode *inode)
+static bool sync_content(void *context, const char *, struct sim_inode *inode)
 {
-    (void)path;
     (void)sim_page_cache_sync(&inode->content, 0, UINT64_MAX, SIM_SYNC_GOOD, context);
     return false;
 }
@@ -489,9 +488,8 @@ struct loss {
     struct sim_counters *counters;
 };
 
-static bool lose_content(void *context, const char *path, struct sim_inode *inode)
+static bool lose_content(void *context, const char *, struct sim_inode *inode)
 {
-    (void)path;
     const struct loss *loss = context;
     uint64_t before = sim_page_cache_pages(&inode->content);
     sim_page_cache_power_loss(&inode->content, loss->faults, loss->prng, loss->counters,

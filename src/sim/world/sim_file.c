@@ -361,9 +361,8 @@ void sim_files_init(struct sim_host *host)
 
 /* ---- locks, closing, the end of a process ---- */
 
-int sim_lock(struct io *io, struct io_file *file)
+int sim_lock(struct io *, struct io_file *file)
 {
-    (void)io;
     if (file->inode == NULL) {
         return -EIO;
     }
@@ -374,25 +373,22 @@ int sim_lock(struct io *io, struct io_file *file)
     return 0;
 }
 
-void sim_forget(struct io *io, struct io_file *file)
+void sim_forget(struct io *, struct io_file *file)
 {
-    (void)io;
     if (file->inode != NULL) {
         sim_page_cache_forget(&file->inode->content);
     }
 }
 
-uint32_t sim_sector_size(struct io *io, struct io_file *file)
+uint32_t sim_sector_size(struct io *io, struct io_file *)
 {
-    (void)file;
     const struct sim_host *host = sim_io_of(io)->host;
     return host == NULL ? 0 : host->disk_faults.sector_size;
 }
 
 /* Only tells a file from its copies, not from other files. */
-struct io_file_id sim_file_id(struct io *io, struct io_file *file)
+struct io_file_id sim_file_id(struct io *, struct io_file *file)
 {
-    (void)io;
     return (struct io_file_id){.inode = file->inode == NULL ? 0 : file->inode->disk->copies + 1};
 }
 
@@ -409,9 +405,8 @@ static void file_release(struct io_file *file)
     file->inode = NULL;
 }
 
-void sim_file_close(struct io *io, struct io_file *file)
+void sim_file_close(struct io *, struct io_file *file)
 {
-    (void)io;
     file_release(file);
     list_remove(&file->node);
     free(file);

@@ -452,9 +452,8 @@ void sim_memory_follow(struct sim_host *host, const uint64_t *allocated)
     host->allocated_before = *allocated;
 }
 
-static int sim_map(struct io *base, const char *path, size_t size, struct io_mapping *ret_mapping)
+static int sim_map(struct io *base, const char *, size_t size, struct io_mapping *ret_mapping)
 {
-    (void)path;
     struct sim_io *io = sim_io_of(base);
     struct sim_host *host = io->host;
     if (host == NULL || io->mapping != NULL) {

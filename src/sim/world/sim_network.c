@@ -531,9 +531,8 @@ static void connect_abandon(struct sim_connect *own, int64_t result)
     connect_finish(own, result);
 }
 
-void sim_connect_cancel(struct io *base, struct io_connect *connect)
+void sim_connect_cancel(struct io *, struct io_connect *connect)
 {
-    (void)base;
     struct sim_connect *own = connect->backend;
     if (own != NULL && !own->finished) {
         connect_abandon(own, -ECANCELED);

@@ -234,9 +234,8 @@ static void leave_connection(struct sim_stream *stream)
 }
 
 /* True if sent data waits for a blocked link or for a machine that is off. */
-bool sim_stream_is_cut_off(const struct io_stream *base, uint64_t us)
+bool sim_stream_is_cut_off(const struct io_stream *base, uint64_t)
 {
-    (void)us;
     const struct sim_stream *stream = CONTAINER_OF(base, const struct sim_stream, base);
     return stream->connection != NULL && !list_empty(&pipe_out(stream)->parked);
 }

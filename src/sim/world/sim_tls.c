@@ -20,54 +20,36 @@
 
 /* ---- the generator; all of a world share the state of the provider ---- */
 
-static void *generator_new(void *provider, void *parent, const OSSL_DISPATCH *parent_calls)
+static void *generator_new(void *provider, void *, const OSSL_DISPATCH *)
 {
-    (void)parent;
-    (void)parent_calls;
     return provider;
 }
 
-static void generator_free(void *generator)
+static void generator_free(void *)
 {
-    (void)generator;
 }
 
-static int generator_start(void *generator, unsigned strength, int resists_prediction,
-                           const unsigned char *text, size_t text_size, const OSSL_PARAM *params)
+static int generator_start(void *, unsigned, int, const unsigned char *, size_t, const OSSL_PARAM *)
 {
-    (void)generator;
-    (void)strength;
-    (void)resists_prediction;
-    (void)text;
-    (void)text_size;
-    (void)params;
     return 1;
 }
 
 /* There is nothing to stop, and nothing to lock, since the world runs in one thread. */
-static int do_nothing(void *generator)
+static int do_nothing(void *)
 {
-    (void)generator;
     return 1;
 }
 
-static int seed(void *generator, int resists_prediction, const unsigned char *entropy,
-                size_t entropy_size, const unsigned char *bytes, size_t size)
+static int seed(void *generator, int, const unsigned char *, size_t, const unsigned char *bytes,
+                size_t size)
 {
-    (void)resists_prediction;
-    (void)entropy;
-    (void)entropy_size;
     prng_init(generator, hash_bytes(bytes, size));
     return 1;
 }
 
-static int generate(void *generator, unsigned char *bytes, size_t size, unsigned strength,
-                    int resists_prediction, const unsigned char *extra, size_t extra_size)
+static int generate(void *generator, unsigned char *bytes, size_t size, unsigned, int,
+                    const unsigned char *, size_t)
 {
-    (void)strength;
-    (void)resists_prediction;
-    (void)extra;
-    (void)extra_size;
     struct prng *prng = generator;
     for (size_t i = 0; i < size; i++) {
         bytes[i] = (unsigned char)(prng_next(prng) >> 56);
@@ -75,9 +57,8 @@ static int generate(void *generator, unsigned char *bytes, size_t size, unsigned
     return 1;
 }
 
-static int get_parameters(void *generator, OSSL_PARAM params[])
+static int get_parameters(void *, OSSL_PARAM params[])
 {
-    (void)generator;
     OSSL_PARAM *state = OSSL_PARAM_locate(params, OSSL_RAND_PARAM_STATE);
     OSSL_PARAM *strength = OSSL_PARAM_locate(params, OSSL_RAND_PARAM_STRENGTH);
     OSSL_PARAM *size = OSSL_PARAM_locate(params, OSSL_RAND_PARAM_MAX_REQUEST);
@@ -90,7 +71,7 @@ static int get_parameters(void *generator, OSSL_PARAM params[])
 
 typedef void (*call)(void);
 
-static const OSSL_ALGORITHM *query(void *provider, int operation, int *ret_no_cache)
+static const OSSL_ALGORITHM *query(void *, int operation, int *ret_no_cache)
 {
     static const OSSL_DISPATCH generator_calls[] = {
         {OSSL_FUNC_RAND_NEWCTX, (call)generator_new},
@@ -107,7 +88,6 @@ static const OSSL_ALGORITHM *query(void *provider, int operation, int *ret_no_ca
         {"KVAPP-SIM", "provider=kvapp-sim", generator_calls, "numbers from a seed"},
         {NULL, NULL, NULL, NULL},
     };
-    (void)provider;
     *ret_no_cache = 0;
     return operation == OSSL_OP_RAND ? generators : NULL;
 }
@@ -117,7 +97,7 @@ static void stop_provider(void *provider)
     free(provider);
 }
 
-static int start_provider(const OSSL_CORE_HANDLE *handle, const OSSL_DISPATCH *core,
+static int start_provider(const OSSL_CORE_HANDLE *, const OSSL_DISPATCH *,
                           const OSSL_DISPATCH **ret_calls, void **ret_provider)
 {
     static const OSSL_DISPATCH calls[] = {
@@ -125,8 +105,6 @@ static int start_provider(const OSSL_CORE_HANDLE *handle, const OSSL_DISPATCH *c
         {OSSL_FUNC_PROVIDER_TEARDOWN, (call)stop_provider},
         {0, NULL},
     };
-    (void)handle;
-    (void)core;
     *ret_calls = calls;
     *ret_provider = memory_new(1, sizeof(struct prng));
     return 1;

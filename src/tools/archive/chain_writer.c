@@ -171,10 +171,9 @@ static int find_tail(struct chain_writer *writer)
 
 /* ---- adding an object ---- */
 
-static bool on_entries(struct log_fetch *fetch, struct slice entries, const struct log_cursor *last)
+static bool on_entries(struct log_fetch *fetch, struct slice entries, const struct log_cursor *)
 {
     struct chain_writer *writer = CONTAINER_OF(fetch, struct chain_writer, fetch);
-    (void)last;
     writer->has_output_failed = !object_output_add(&writer->output, entries);
     return !writer->has_output_failed;
 }

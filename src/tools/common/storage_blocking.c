@@ -229,9 +229,8 @@ static void on_answered(void *context, int err, const char *sentence)
     }
 }
 
-static void on_stored(void *context, uint64_t ticket)
+static void on_stored(void *context, uint64_t)
 {
-    (void)ticket;
     ((struct blocking_storage *)context)->stored = true;
 }
 

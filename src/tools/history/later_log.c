@@ -43,11 +43,9 @@ static bool on_entry(struct history_visitor *visitor, const struct entry *entry,
     return true;
 }
 
-static bool on_mark(struct history_visitor *visitor, uint64_t index, uint64_t digest)
+static bool on_mark(struct history_visitor *visitor, uint64_t, uint64_t)
 {
     struct counting *counting = CONTAINER_OF(visitor, struct counting, visitor);
-    (void)index;
-    (void)digest;
     counting->is_cut_short = clock_now_ns() > counting->until_ns;
     return !counting->is_cut_short;
 }

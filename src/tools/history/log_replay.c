@@ -101,10 +101,9 @@ static bool is_skipped(const struct log_replay *replay, uint64_t index)
     _exit(EXIT_FAILURE);
 }
 
-static const char *on_tick(struct io_guard *guard, uint32_t ms, bool is_blocked)
+static const char *on_tick(struct io_guard *guard, uint32_t ms, bool)
 {
     struct log_replay *replay = CONTAINER_OF(guard, struct log_replay, guard);
-    (void)is_blocked;
     if (replay->entry == NULL) {
         return NULL;
     }
@@ -141,15 +140,13 @@ static uint64_t memory_max(void)
     return most;
 }
 
-static void never_pause(struct pauser *pauser)
+static void never_pause(struct pauser *)
 {
-    (void)pauser;
     pausing.budget = INT64_MAX;
 }
 
-static void on_no_memory(struct pauser *pauser, size_t size)
+static void on_no_memory(struct pauser *pauser, size_t)
 {
-    (void)size;
     fail(CONTAINER_OF(pauser, struct log_replay, pauser), CRASH_MEMORY);
 }
 

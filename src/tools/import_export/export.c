@@ -246,9 +246,8 @@ static bool write_piece(struct kvapp_backup *backup, const void *bytes, size_t s
     return is_written;
 }
 
-static bool is_interrupted(void *context)
+static bool is_interrupted(void *)
 {
-    (void)context;
     return interrupt_pending();
 }
 

@@ -458,11 +458,8 @@ static struct slice string_of(const struct load_arguments *load)
 
 /* ---- all ---- */
 
-static bool take_nothing(struct rdb_sink *sink, const struct slice *strings, size_t count)
+static bool take_nothing(struct rdb_sink *, const struct slice *, size_t)
 {
-    (void)sink;
-    (void)strings;
-    (void)count;
     return true;
 }
 

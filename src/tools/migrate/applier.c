@@ -73,9 +73,8 @@ bool applier_is_stopping(const struct applier *applier)
     return interrupt_pending() || (applier->stops != NULL && atomic_load(applier->stops));
 }
 
-static bool keep_waiting(struct channel *channel)
+static bool keep_waiting(struct channel *)
 {
-    (void)channel;
     return true;
 }
 

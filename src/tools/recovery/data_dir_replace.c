@@ -72,9 +72,8 @@ static bool is_something(const char *name)
     return strcmp(name, "LOCK") != 0 && strcmp(name, "lost+found") != 0;
 }
 
-static bool is_file(const char *name)
+static bool is_file(const char *)
 {
-    (void)name;
     return true;
 }
 

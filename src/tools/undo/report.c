@@ -99,9 +99,8 @@ struct text_sink {
     struct buf *out;
 };
 
-static bool take_text(struct rdb_sink *sink, const struct slice *strings, size_t count)
+static bool take_text(struct rdb_sink *sink, const struct slice *strings, size_t)
 {
-    (void)count;
     put_quoted(strings[0], VALUE_SHOWN_MAX, CONTAINER_OF(sink, struct text_sink, sink)->out);
     return false;
 }
@@ -305,10 +304,8 @@ static void print_counts(const struct plan *plan, const struct tally *tally)
     }
 }
 
-static bool never_stops(void *context, const struct export_counts *counts)
+static bool never_stops(void *, const struct export_counts *)
 {
-    (void)context;
-    (void)counts;
     return true;
 }
 

@@ -46,10 +46,9 @@ struct fetching {
 };
 
 /* A fetch does not say which entries are void, so it ends if any are. */
-static bool on_entries(struct log_fetch *fetch, struct slice entries, const struct log_cursor *last)
+static bool on_entries(struct log_fetch *fetch, struct slice entries, const struct log_cursor *)
 {
     struct history_visitor *visitor = CONTAINER_OF(fetch, struct fetching, fetch)->visitor;
-    (void)last;
     bool continues = fetch->voided_index == 0;
     while (continues && entries.size > 0) {
         struct entry entry;

@@ -56,18 +56,13 @@ static void execute(struct store *store, const struct entry *entry, const struct
     } while (command->operation == OPERATION_DELETE_RANGE && reply.more);
 }
 
-static void on_before_write(struct write_observer *observer, const struct map *map,
-                            const struct command *command)
+static void on_before_write(struct write_observer *, const struct map *, const struct command *)
 {
-    (void)observer;
-    (void)map;
-    (void)command;
 }
 
 static void on_after_write(struct write_observer *observer, const struct map *map,
-                           const struct command *command, const struct reply *reply)
+                           const struct command *command, const struct reply *)
 {
-    (void)reply;
     on_before_write(observer, map, command);
 }
 

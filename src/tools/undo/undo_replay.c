@@ -38,10 +38,9 @@ static bool apply(struct moment *moment, const struct entry *entry, struct slice
 /* ---- the cluster's log ---- */
 
 /* A fetch does not say which entries are void, so it ends if any are. */
-static bool on_entries(struct log_fetch *fetch, struct slice entries, const struct log_cursor *last)
+static bool on_entries(struct log_fetch *fetch, struct slice entries, const struct log_cursor *)
 {
     struct undo_replay *replay = CONTAINER_OF(fetch, struct undo_replay, fetch);
-    (void)last;
     while (entries.size > 0 && fetch->voided_index == 0) {
         struct entry entry;
         size_t size;

@@ -269,7 +269,7 @@ static void put_snapshot(struct load *load, size_t size)
 
 /* ---- large replies ---- */
 
-static void put_read(struct load *load, size_t size)
+static void put_read(struct load *load, size_t)
 {
     static const char *const reads[] = {
         "LRANGE events 0 -1", "SMEMBERS seen", "SUNION seen union:0",
@@ -277,7 +277,6 @@ static void put_read(struct load *load, size_t size)
         "HGETALL job",        "DUMP events",   "KEYS *",
     };
     const size_t count = sizeof reads / sizeof reads[0];
-    (void)size;
     load_line(load, "%s", reads[simulation_draw(load->simulation, 0, count - 1)]);
 }
 

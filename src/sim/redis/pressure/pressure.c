@@ -245,16 +245,13 @@ static size_t on_received(struct tcp_link *link, struct slice bytes)
 /* ---- the clients ---- */
 
 /* The model cannot predict which requests are refused. The servers' digests are still checked. */
-static bool intercept(void *state, const struct client_entry *entry)
+static bool intercept(void *, const struct client_entry *)
 {
-    (void)state;
-    (void)entry;
     return true;
 }
 
-static bool is_scripted(const struct command *command)
+static bool is_scripted(const struct command *)
 {
-    (void)command;
     return true;
 }
 

@@ -242,9 +242,8 @@ static void close_connection(struct connection *connection)
     io_stream_close(connection->web->io, connection->stream, &connection->close);
 }
 
-static void on_sent(struct io_send *send, int64_t result)
+static void on_sent(struct io_send *send, int64_t)
 {
-    (void)result;
     close_connection(CONTAINER_OF(send, struct connection, send));
 }
 
@@ -287,10 +286,9 @@ static void on_received(struct io_receive *receive, struct slice bytes, int64_t 
     send_answer(connection, &answer);
 }
 
-static void on_accepted(struct io_accept *accept, struct io_stream *stream, int64_t error)
+static void on_accepted(struct io_accept *accept, struct io_stream *stream, int64_t)
 {
     struct web *web = CONTAINER_OF(accept, struct web, accept);
-    (void)error;
     if (stream == NULL) {
         return;
     }
@@ -308,9 +306,8 @@ static void on_accepted(struct io_accept *accept, struct io_stream *stream, int6
 
 /* ---- the program ---- */
 
-static void on_signal(struct io_signal *signal, int number)
+static void on_signal(struct io_signal *signal, int)
 {
-    (void)number;
     CONTAINER_OF(signal, struct web, signal)->has_ended = true;
 }
 

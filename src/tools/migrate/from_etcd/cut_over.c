@@ -95,9 +95,8 @@ static bool say_what_is_lost(void *context, bool is_cluster_fenced)
     return true;
 }
 
-static bool reopen(void *context, bool has_diverged)
+static bool reopen(void *context, bool)
 {
-    (void)has_diverged;
     return clear_fences(context, ANY_FENCE);
 }
 

@@ -51,9 +51,8 @@ struct rounding {
     bool is_found;
 };
 
-static bool on_document(struct rdb_sink *sink, const struct slice *strings, size_t count)
+static bool on_document(struct rdb_sink *sink, const struct slice *strings, size_t)
 {
-    (void)count;
     CONTAINER_OF(sink, struct rounding, sink)->is_found = document_loses_digits(strings[0]);
     return true;
 }

@@ -19,10 +19,8 @@ enum { MODULE_WORK = 1 }; /* Most commands are cheap, but a JSON path may match 
  * is passed on unchanged. */
 typedef bool (*filter_fn)(struct follower *follower, struct response arguments);
 
-static bool drop(struct follower *follower, struct response arguments)
+static bool drop(struct follower *, struct response)
 {
-    (void)follower;
-    (void)arguments;
     return false;
 }
 
@@ -34,21 +32,18 @@ static bool filter_select(struct follower *follower, struct response arguments)
     return false;
 }
 
-static bool filter_publish(struct follower *follower, struct response arguments)
+static bool filter_publish(struct follower *, struct response arguments)
 {
-    (void)follower;
     return !slice_is_word(response_next(&arguments).text, "__sentinel__:hello");
 }
 
-static bool filter_function(struct follower *follower, struct response arguments)
+static bool filter_function(struct follower *follower, struct response)
 {
-    (void)arguments;
     return follow_is_first(&follower->base);
 }
 
-static bool filter_flush(struct follower *follower, struct response arguments)
+static bool filter_flush(struct follower *follower, struct response)
 {
-    (void)arguments;
     if (follower->base.group != NULL) {
         migrate_say("%s was flushed, so all shards are copied again", follower->base.name);
         return applier_end(&follower->base.applier, LINK_NEEDS_COPY);
@@ -65,9 +60,8 @@ static bool filter_flush_all(struct follower *follower, struct response argument
 }
 
 /* The old shard's DEL could be applied after the new shard's RESTORE. */
-static bool refuse_resharding(struct follower *follower, struct response arguments)
+static bool refuse_resharding(struct follower *follower, struct response)
 {
-    (void)arguments;
     if (follower->source->is_paired) {
         return applier_fail(&follower->base.applier,
                             "the Redis Cluster is moving a slot to %s. " MOVED_SLOT_REMEDY,
