@@ -44,9 +44,8 @@ static void supervise(struct sim_event *event)
 
 static void restart_later(struct server *server, uint64_t down_us)
 {
-    struct sim_world *world = server->simulation->world;
     if (server->supervised && !server->refused && !server->retired) {
-        sim_world_schedule_in(world, &server->supervisor, down_us);
+        sim_world_schedule_in(server->simulation->world, &server->supervisor, down_us);
     }
 }
 

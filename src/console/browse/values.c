@@ -50,8 +50,7 @@ void values_put_facts(struct query *query, const struct item *item)
 
 static void explain_missing(struct query *query, struct slice key)
 {
-    const struct front *front = query->viewer.connection->front;
-    const struct shards *shards = front->shards;
+    const struct shards *shards = query->viewer.connection->front->shards;
     const bool has_slot =
         shards->directory != NULL && query->viewer.database == 0 && !key_is_local(key);
     const unsigned owner = has_slot ? shards->directory->owners[key_slot(key)] : shards->number;

@@ -212,11 +212,9 @@ void workload_applied(struct workload *workload, uint64_t index, const struct co
 
 static void start(struct actor *actor)
 {
-    struct workload *workload = actor->workload;
-    struct simulation *simulation = workload->simulation;
     char members[QUORUMS_LIST_SIZE];
     const struct kvapp_client_options options = {
-        .cluster = quorums_member_list(simulation->cluster, members),
+        .cluster = quorums_member_list(actor->workload->simulation->cluster, members),
         .timeout_ms = actor->timeout_ms,
         .no_session = actor->no_session,
         .nearest = (uint32_t)actor->number,
@@ -279,13 +277,12 @@ static void flooded(struct sim_event *event)
 
 void workload_flood(struct workload *workload, uint64_t us)
 {
-    struct simulation *simulation = workload->simulation;
     for (size_t i = 0; i < workload->actor_count; i++) {
         struct actor *actor = workload->actors[i];
         while (actor->process.client != NULL && send_request(actor, WINDOW_MAX, true)) {
         }
     }
-    sim_world_schedule_in(simulation->world, &workload->flooded, us);
+    sim_world_schedule_in(workload->simulation->world, &workload->flooded, us);
 }
 
 void workload_turn(struct workload *workload, const struct sim_host *host)

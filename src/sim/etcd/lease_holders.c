@@ -87,7 +87,6 @@ static int64_t lag_us(const struct stamp *stamp)
 /* Call it when either the promise or the end is new, because they come in any order. */
 static void check_promise(const struct holder *holder)
 {
-    struct simulation *simulation = holder->holders->simulation;
     if (holder->ended == NULL || holder->promised.true_us == 0) {
         return;
     }
@@ -96,7 +95,7 @@ static void check_promise(const struct holder *holder)
     const int64_t gain_us = lag_us(&holder->renewed->stamp) - lag_us(end);
     if (end->true_us + (uint64_t)(gain_us > 0 ? gain_us : 0) + ROUNDING_US <
         holder->promised.true_us + holder->ttl_us) {
-        simulation_fail(simulation, "expiry",
+        simulation_fail(holder->holders->simulation, "expiry",
                         "entry %" PRIu64 " ends lease %" PRId64 " %" PRId64
                         " ms after a keepalive that got a TTL of %" PRIu64 " ms",
                         holder->ended->index, holder->lease,

@@ -199,7 +199,6 @@ void crash_faults_before_turn(struct crash_faults *faults, struct server *server
  */
 static void check_blame(struct crash_faults *faults, const struct server *server)
 {
-    struct simulation *simulation = faults->simulation;
     const struct crash_record *record = server->node->quarantine->record;
     if (record == NULL || record->crash_count == 0) {
         return;
@@ -210,7 +209,7 @@ static void check_blame(struct crash_faults *faults, const struct server *server
     }
     if (strcmp(record->last.evidence.label.name, planted) != 0 &&
         (*starved == 0 || record->last.evidence.index != *starved)) {
-        simulation_fail(simulation, "stays-up",
+        simulation_fail(faults->simulation, "stays-up",
                         "%s blames entry %" PRIu64 " for a crash that it did not cause",
                         server->name, record->last.evidence.index);
     }

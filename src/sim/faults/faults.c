@@ -290,12 +290,11 @@ static void inject_full(struct faults *faults)
 
 static void inject_rot(struct faults *faults)
 {
-    struct simulation *simulation = faults->simulation;
     struct server *server = draw_victim(faults);
     if (server == NULL || server->node == NULL || server->node->shared.state != NODE_SERVING) {
         return;
     }
-    rot_inject(simulation, server);
+    rot_inject(faults->simulation, server);
 }
 
 static void inject_wipe(struct faults *faults)

@@ -256,14 +256,13 @@ static void wait_for_disks(struct memory_faults *faults)
 /* Returns a random running data voter, or NULL. */
 static const struct server *draw_member(struct memory_faults *faults)
 {
-    const struct cluster *cluster = faults->simulation->cluster;
     const struct raft_membership *members =
         faults->simulation->reference_log->membership->membership;
     const size_t drawn = prng_between(&faults->chance, 0, members->count - 1);
     const struct server *chosen = NULL;
     for (size_t i = 0; i < members->count; i++) {
         const struct raft_member *member = &members->members[(drawn + i) % members->count];
-        const struct server *server = &cluster->servers[member->id - 1];
+        const struct server *server = &faults->simulation->cluster->servers[member->id - 1];
         if (!server_is_sound(server) || server->node == NULL || server->is_witness) {
             continue;
         }

@@ -277,8 +277,7 @@ static void move(struct operators *operators, struct admin_request *request)
 
 static void draw_edits(struct operators *operators, struct admin_request *request)
 {
-    struct simulation *simulation = operators->simulation;
-    uint64_t drawn = simulation_draw(simulation, 0, 99);
+    uint64_t drawn = simulation_draw(operators->simulation, 0, 99);
     if (drawn < 20) {
         add(operators, request, false);
     } else if (drawn < 35) {

@@ -229,8 +229,7 @@ bool redis_pipeline_read_reply(struct operation_note *note, const struct redis_r
 
 static void put_any(struct redis_pipeline *pipeline, size_t actor)
 {
-    struct simulation *simulation = pipeline->simulation;
-    struct operation_note *note = workload_note(simulation->workload, actor);
+    struct operation_note *note = workload_note(pipeline->simulation->workload, actor);
     note->redis = true;
     note->pipeline = pipeline;
     draw_request(pipeline, note);
@@ -379,8 +378,7 @@ static bool fits(const struct redis_pipeline *pipeline, const struct wanted *wan
  */
 static bool was_revision(const struct redis_pipeline *pipeline, uint64_t to, uint64_t revision)
 {
-    const struct workload *workload = pipeline->simulation->workload;
-    struct slice key = workload_key(workload, pipeline->watched);
+    struct slice key = workload_key(pipeline->simulation->workload, pipeline->watched);
     const uint64_t watched = revision == REVISION_APPEARED ? 0 : revision;
     uint64_t until = pipeline->index_min - 1;
     do {

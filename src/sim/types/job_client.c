@@ -81,8 +81,7 @@ static void put_request(const struct job_client *client, const char *text, struc
 static void next(struct tcp_link *link)
 {
     struct job_client *client = link->clients;
-    struct simulation *simulation = client->link.simulation;
-    if (simulation->workload->quiet || client->reply_count > 0 ||
+    if (client->link.simulation->workload->quiet || client->reply_count > 0 ||
         client->request_count == REQUESTS_MAX) {
         return;
     }

@@ -64,10 +64,9 @@ static void set_link(const struct orders *orders, struct server *a, struct serve
 
 static void set_links(const struct orders *orders, struct server *server)
 {
-    struct cluster *cluster = server->cluster;
     for (size_t i = 0; i < SERVERS_MAX; i++) {
         if (i != server->number) {
-            set_link(orders, server, &cluster->servers[i]);
+            set_link(orders, server, &server->cluster->servers[i]);
         }
     }
 }
@@ -104,9 +103,8 @@ static void mend(struct orders *orders, struct server *server)
 
 static void mend_all(struct orders *orders)
 {
-    struct cluster *cluster = orders->simulation->cluster;
     for (size_t i = 0; i < SERVERS_MAX; i++) {
-        mend(orders, &cluster->servers[i]);
+        mend(orders, &orders->simulation->cluster->servers[i]);
     }
     say(orders, "all links are restored");
 }

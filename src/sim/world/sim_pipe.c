@@ -378,7 +378,6 @@ static void on_arrival(struct sim_event *event)
 {
     struct sim_pipe *pipe = CONTAINER_OF(event, struct sim_pipe, arrival);
     struct sim_connection *connection = pipe->connection;
-    struct sim_world *world = connection->world;
     if (route_of(pipe)->link.blocked || !receiver_of(pipe)->powered) {
         park(pipe);
         return;
@@ -389,7 +388,7 @@ static void on_arrival(struct sim_event *event)
         return;
     }
     for (const struct sim_segment *segment = first_segment(pipe);
-         segment != NULL && segment->at_us <= world->now_us && receiver->broken == 0;
+         segment != NULL && segment->at_us <= connection->world->now_us && receiver->broken == 0;
          segment = first_segment(pipe)) {
         segment_arrive(pipe, segment, receiver);
         pipe->segment_first++;

@@ -88,13 +88,12 @@ static bool has_begun_chain(const struct chain_writer *writer, const struct cata
 
 static int begin_chain(struct chain_writer *writer, const struct catalog *catalog)
 {
-    const struct log_mark *mark = &writer->fetch.mark;
     struct archive_header *tail = &writer->tail;
     const bool joins = has_begun_chain(writer, catalog);
     if (!joins && tail->chain != 0 && tail->size == 0) {
         return 0; /* This archiver has begun a chain, but the cluster could not record that. */
     }
-    archive_header_begin(tail, mark);
+    archive_header_begin(tail, &writer->fetch.mark);
     /* Archivers agree on the chain that began last, even if a clock was set back. */
     for (size_t i = 0; i < catalog->chain_count; i++) {
         tail->began_ms = larger(tail->began_ms, catalog->chains[i].tail.began_ms + 1);

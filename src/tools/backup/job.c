@@ -152,11 +152,10 @@ static int check_file(struct attempt *attempt)
 /* Writes the backup to the open file, verifies it and names it. Returns 0 or KV_ERR_*. */
 static int fetch(struct attempt *attempt, int file, const char *path)
 {
-    struct cli *cli = attempt->job->cli;
     attempt->file = file;
     attempt->temporary = path;
     int err = check_shard(attempt->job);
-    err = err != 0 ? err : kvapp_backup(cli->client, &attempt->backup);
+    err = err != 0 ? err : kvapp_backup(attempt->job->cli->client, &attempt->backup);
     if (attempt->sentence[0] != '\0') {
         return KV_ERR_IO;
     }

@@ -204,14 +204,13 @@ static void count_batch(struct log_inspection *walk)
 /* Adds the current batch to the inspection, and steps over it. */
 static void take_batch(struct log_inspection *walk)
 {
-    const struct batch *batch = &walk->log.batch;
     const struct slice entries = walk->log.entries;
     check_vote(walk);
     place_batch(walk);
     add_entries(walk);
     count_batch(walk);
     size_t used = BATCH_HEADER_SIZE + entries.size;
-    size_t padding = (size_t)batch_disk_size(batch) - used;
+    size_t padding = (size_t)batch_disk_size(&walk->log.batch) - used;
     size_t wrong = slice_first_nonzero(slice_of(slice_end(entries), padding));
     if (wrong < padding) {
         find(walk, VERDICT_UNUSED, walk->log.position + used + wrong,

@@ -64,12 +64,11 @@ static bool may_continue(const struct suggestion *suggestion, struct suspect_wri
 static void print_undo(const struct suggestion *suggestion, const struct history *history,
                        struct suspect_writes writes, const char *command)
 {
-    const struct options *options = suggestion->options;
     print_place(suggestion, history, "undo");
     if (command != NULL) {
         shell_quote_print_option(stdout, "command", command);
     }
-    write_search_print(options, stdout);
+    write_search_print(suggestion->options, stdout);
     printf(" --from %" PRIu64 " --to %" PRIu64, writes.first, writes.last);
     if (!has_target(writes, WRITES_KEYS)) {
         printf("%s%s", has_target(writes, WRITES_FUNCTIONS) ? " --functions '*'" : "",

@@ -104,8 +104,7 @@ static enum outcome decide_unwanted_list(const struct plan *plan, const struct p
 
 static enum outcome decide_conflict(const struct plan *plan, struct planned_key *key)
 {
-    const struct affected_keys *keys = &plan->tracker->keys;
-    key->intended = key_value_find(&keys->old->map, key->key, 0, &key->rooms[0]);
+    key->intended = key_value_find(&plan->tracker->keys.old->map, key->key, 0, &key->rooms[0]);
     return key->intended != NULL ? OUTCOME_CONFLICT : decide_without_value(plan, key);
 }
 

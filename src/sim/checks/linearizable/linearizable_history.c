@@ -214,7 +214,6 @@ static enum verdict search_run(struct search *search)
 
 static void check_key(struct simulation *simulation, size_t key, struct search *search)
 {
-    const struct workload *workload = simulation->workload;
     struct tokens tokens;
     tokens_learn(simulation, key, &tokens);
     search->count = history_steps_collect(simulation, &tokens, key, search->steps);
@@ -237,7 +236,7 @@ static void check_key(struct simulation *simulation, size_t key, struct search *
     case DOES_NOT_FIT:
         simulation_fail(simulation, "linearizability",
                         "no order of the %zu requests for %s explains all replies", search->count,
-                        workload->keys[key]);
+                        simulation->workload->keys[key]);
         break;
     case UNDECIDED:
         simulation->result->undecided++;
@@ -249,7 +248,6 @@ static void check_key(struct simulation *simulation, size_t key, struct search *
 
 void linearizable_history_check(struct simulation *simulation)
 {
-    const struct workload *workload = simulation->workload;
     struct search search = {0};
     const size_t steps_max = history_steps_count_max(simulation);
     search.steps = memory_new(steps_max, sizeof *search.steps);
@@ -257,7 +255,7 @@ void linearizable_history_check(struct simulation *simulation)
     search.ring = memory_new(steps_max + 1, sizeof *search.ring);
     search.cache = memory_new((size_t)1 << CACHE_BITS, sizeof *search.cache);
     for (size_t key = 0; key < KEYS_ALL && !simulation_failed(simulation); key++) {
-        if (key < workload->key_count || key >= KEY_COUNTERS) {
+        if (key < simulation->workload->key_count || key >= KEY_COUNTERS) {
             check_key(simulation, key, &search);
         }
     }

@@ -57,9 +57,8 @@ static bool survey_keys(struct etcd_source *source, struct survey *survey)
 
 static bool check_memory(struct etcd_follower *follower, struct survey *survey)
 {
-    struct target *target = &follower->migration->target;
     struct response info;
-    if (!target_demand(target, WORDS("INFO", "memory", "migration"), &info)) {
+    if (!target_demand(&follower->migration->target, WORDS("INFO", "memory", "migration"), &info)) {
         return etcd_follower_lose_target(follower);
     }
     const bool is_first_copy = follower->link.epoch == 0 && !follower->migration->replaces;

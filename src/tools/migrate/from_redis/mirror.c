@@ -193,7 +193,6 @@ static bool copy_functions(struct mirror *mirror)
 
 static bool copy_indexes(struct mirror *mirror)
 {
-    struct applier *applier = &mirror->base.applier;
     struct server_indexes now = {0};
     struct buf changes = {0};
     bool is_copied = channel_list_indexes(&mirror->dumps, mirror->source->is_kvapp, &now);
@@ -209,7 +208,7 @@ static bool copy_indexes(struct mirror *mirror)
         if (index_copy_add(&mirror->writer, command)) {
             index_copy_add_doubt(&command, &mirror->writer.losses);
         }
-        is_copied = (rest.size > 0 && !applier_is_full(applier)) || submit(mirror);
+        is_copied = (rest.size > 0 && !applier_is_full(&mirror->base.applier)) || submit(mirror);
     }
     buf_done(&changes);
     return is_copied;
