@@ -8,8 +8,7 @@
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
 #include "sim/checks/server_checks.h"
-#include "sim/faults/crash_faults.h"
-#include "sim/faults/memory_faults.h"
+#include "sim/faults/faults.h"
 #include "sim/internals.h"
 #include "sim/memory/ceiling.h"
 

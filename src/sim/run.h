@@ -46,7 +46,7 @@ struct simulation {
     struct service *service;
     uint64_t step;
     bool healed; /* all faults have ended */
-    bool quiet;  /* no faults at the moment, see unmounted.h */
+    bool quiet;  /* no faults at the moment, see unmounted.c */
 };
 
 /* Reports a violated property. Only the first report counts. */

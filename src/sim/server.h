@@ -36,7 +36,7 @@ struct server {
     bool retired;         /* the server was removed from the cluster and never starts again */
     /* the disk was wiped after the cluster knew the incarnation of its data directory */
     bool wiped;
-    bool runs_on_copy; /* its directory is a copy, and it has not caught up yet: faults/copies.h */
+    bool runs_on_copy; /* its directory is a copy, and it has not caught up yet: faults/copies.c */
     bool may_be_damaged; /* the disk may fail or rot, which counts against the fault budget */
     bool paused_leading; /* the server was leader when it was paused, and has not run since */
     bool spares_sectors; /* the log survives a power loss that corrupts whole physical sectors */

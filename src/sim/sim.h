@@ -245,7 +245,7 @@ struct simulation_options {
     uint32_t faults;      /* kinds that the seed may choose: a set of 1 << enum simulation_fault */
     bool beyond;          /* damage any number of disks; then the cluster need not recover */
     bool has_pressure;    /* force a pressure run (redis/pressure/pressure.h) for any seed */
-    bool has_witnesses;   /* some servers are witnesses (faults/roles.h) */
+    bool has_witnesses;   /* some servers are witnesses (faults/roles.c) */
     bool has_accidents;   /* any disks are wiped or hidden (accidents.c) */
     uint64_t crash_point; /* add a power loss at this crash point; 0: none */
     /* Disables random requests and faults. The watcher triggers them instead. */

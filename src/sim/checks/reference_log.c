@@ -7,7 +7,7 @@
 #include "sim/clients/client_kinds.h"
 #include "sim/clients/workload.h"
 #include "sim/cluster.h"
-#include "sim/faults/crash_faults.h"
+#include "sim/faults/faults.h"
 #include "sim/model/model_parts.h"
 #include "store/kv/kv.h"
 #include "store/records/backups.h"

@@ -9,7 +9,7 @@
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
 #include "sim/cluster.h"
-#include "sim/faults/crash_faults.h"
+#include "sim/faults/faults.h"
 #include "sim/internals.h"
 
 #include <inttypes.h>

@@ -1,4 +1,13 @@
-#include "sim/checks/service.h"
+/*
+ * Checks that the cluster serves its clients whenever the faults allow it (troubles.c), and that
+ * its health checks tell the truth. The checks only observe, so they do not change a run.
+ *
+ *   - latency: a calm server replies to a Redis pipeline promptly, and does not refuse it.
+ *   - minority: the same holds while other members are troubled.
+ *   - health: a calm server is ready, and no server stays ready while it cannot commit a write.
+ *   - recovery: after the faults, every member becomes healthy and has complete indexes.
+ */
+#include "sim/checks/liveness.h"
 
 #include "base/amounts.h"
 #include "base/memory.h"
@@ -7,10 +16,8 @@
 #include "cluster/interface/health.h"
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
-#include "sim/checks/troubles.h"
 #include "sim/clients/client_kinds.h"
-#include "sim/faults/memory_faults.h"
-#include "sim/faults/network_faults.h"
+#include "sim/faults/faults.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -1,18 +1,27 @@
-#include "sim/checks/troubles.h"
+/*
+ * Tracks which servers the faults affect, so that service.c knows when clients may expect service.
+ *
+ * A server is *troubled* while it is down, paused or behind, or has a faulty disk or a faulty link
+ * to the leader or to a Redis client. Some events excuse all servers: a troubled leader or
+ * majority, an operator's command, a planted bug, a lack of memory, and the faults that leave no
+ * lasting trace.
+ *
+ * A bug must not excuse itself. So each excuse rests on an injected fault, a client's request or
+ * the logs. A server's own state may only narrow such an excuse.
+ *
+ * A server is *calm* once it and a quorum have been untroubled for long enough to recover.
+ */
+#include "sim/checks/liveness.h"
 
 #include "base/amounts.h"
 #include "cluster/disk/disk_full.h"
 #include "cluster/memory/eviction.h"
 #include "cluster/snapshots/catch_up.h"
-#include "sim/checks/liveness.h"
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
 #include "sim/clients/tcp_link.h"
 #include "sim/clients/workload.h"
-#include "sim/faults/crash_faults.h"
 #include "sim/faults/faults.h"
-#include "sim/faults/memory_faults.h"
-#include "sim/faults/network_faults.h"
 #include "sim/faults/operator.h"
 
 enum {

@@ -1,6 +1,6 @@
 /* Each random number is drawn in a separate statement, because C does not specify the order in
  * which function arguments are evaluated. */
-#include "sim/etcd/requests.h"
+#include "sim/etcd/history.h"
 
 #include <stdio.h>
 

@@ -1,4 +1,9 @@
-#include "sim/faults/crash_faults.h"
+/*
+ * Injects bugs that crash all or some of the servers when they apply a particular entry. This tests
+ * the quarantine: no server may apply a voided entry, either before or after the VOID, so no client
+ * can see its effects.
+ */
+#include "sim/faults/faults.h"
 
 #include "base/memory.h"
 #include "cluster/apply/script_results.h"

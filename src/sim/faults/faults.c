@@ -4,18 +4,14 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "cluster/disk/small_disk.h"
+#include "sim/checks/liveness.h"
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
-#include "sim/checks/service.h"
 #include "sim/clients/client_kinds.h"
 #include "sim/clients/workload.h"
 #include "sim/cluster.h"
 #include "sim/faults/clocks.h"
-#include "sim/faults/copies.h"
-#include "sim/faults/network_faults.h"
 #include "sim/faults/operator.h"
-#include "sim/faults/roles.h"
-#include "sim/faults/unmounted.h"
 
 #include <stdlib.h>
 

@@ -8,7 +8,7 @@
  * The reserve is for writes that are in flight when the limit is reached. Sometimes a server has no
  * free memory at all, and its state machine then waits in the middle of an entry.
  */
-#include "sim/faults/memory_faults.h"
+#include "sim/faults/faults.h"
 
 #include "base/memory.h"
 #include "cluster/disk/disk_full.h"

@@ -1,4 +1,6 @@
-#include "sim/faults/network_faults.h"
+/* Network faults: partitions of all shapes, clients without a connection to some servers, and bad
+ * connections. */
+#include "sim/faults/faults.h"
 
 #include "base/assert.h"
 #include "base/memory.h"

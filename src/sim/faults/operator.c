@@ -9,7 +9,7 @@
 #include "sim/checks/reference_log.h"
 #include "sim/clients/workload.h"
 #include "sim/cluster.h"
-#include "sim/faults/roles.h"
+#include "sim/faults/faults.h"
 #include "sim/internals.h"
 #include "wire/native_frames/admin.h"
 

@@ -1,4 +1,10 @@
-#include "sim/faults/roles.h"
+/*
+ * Chooses the witnesses of a run with --witnesses, and changes roles as an operator would.
+ *
+ * Witnesses stay a minority of the voters in every membership, so each quorum has a data member.
+ * This budget is separate from that for damaged disks (checks/quorums.h).
+ */
+#include "sim/faults/faults.h"
 
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"

@@ -1,4 +1,15 @@
-#include "sim/faults/unmounted.h"
+/*
+ * Simulates servers that start while their disks are not mounted: a majority has empty data
+ * directories, while one server with data is up. These servers must not start a new cluster. Later
+ * they get their disks back.
+ *
+ * This happens at most once in a run, and without other faults: the server with data can only
+ * prevent a new cluster if the others can reach it.
+ *
+ *     no faults ──► servers restart with empty disks ──► the server with data restarts
+ *               ──► they get their disks back ──► faults continue
+ */
+#include "sim/faults/faults.h"
 
 #include "base/assert.h"
 #include "base/memory.h"

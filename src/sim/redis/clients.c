@@ -7,8 +7,8 @@
 
 #include "base/amounts.h"
 #include "base/memory.h"
+#include "sim/checks/liveness.h"
 #include "sim/checks/reference_log.h"
-#include "sim/checks/service.h"
 #include "sim/cluster.h"
 #include "sim/redis/pipeline.h"
 

@@ -14,7 +14,6 @@
 #include "base/number.h"
 #include "sim/checks/reference_log.h"
 #include "sim/generated/requests.h"
-#include "sim/redis/common.h"
 #include "sim/redis/replies.h"
 #include "store/commands/call.h"
 #include "store/kv/kv.h"

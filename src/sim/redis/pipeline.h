@@ -19,8 +19,41 @@
 #define SIM_REDIS_PIPELINE_H
 
 #include "sim/clients/workload.h"
-#include "sim/redis/pipeline_scripts.h"
 #include "sim/redis/replies.h"
+#include "store/encoding/command.h"
+
+struct workload;
+
+/* ---- pipeline_scripts.c ---- */
+
+struct redis_scripts {
+    uint64_t asked;
+    uint64_t refused; /* scripts that were not run, according to their reply */
+    uint64_t logged;
+    bool has_library;      /* A FUNCTION LOAD was acknowledged. */
+    uint64_t series_index; /* the first entry of a script with two entries */
+    int64_t series_number; /* the number that this script writes */
+    struct buf answered;   /* u64 log indexes of the scripts whose reply has arrived */
+};
+
+/* Sometimes adds a script to the pipeline. */
+void redis_scripts_add(struct redis_pipeline *pipeline);
+
+/* For a FUNCTION LOAD, returns the number of a request in the same pipeline. Otherwise returns
+ * 0. */
+uint64_t redis_scripts_loaded(const struct command *command);
+
+/* Whether a logged command may have the effects of a script. */
+bool redis_scripts_wrote(const struct command *command);
+
+/* Checks an applied entry. Returns false if it is not from a script. */
+bool redis_scripts_applied(struct redis_scripts *scripts, struct workload *workload, uint64_t index,
+                           const struct command *command);
+
+/* Checks the number that a script returned. */
+void redis_scripts_answered(struct redis_pipeline *pipeline, int64_t number);
+
+/* ---- pipeline.c ---- */
 
 enum {
     PIPELINE_COMMANDS_MAX = 2 * PIPELINE_NOTES_MAX + 2,

@@ -1,10 +1,15 @@
-#include "sim/redis/pipeline_scripts.h"
+/*
+ * Scripts in the pipelines of Redis clients. Each script reads a number, adds one and writes the
+ * sum. So no two scripts may read the same number, and every script with a reply must have added
+ * exactly one. A few scripts also write so much that their effects take two entries, and some are
+ * functions of a library that the pipeline loads first.
+ */
+#include "sim/redis/pipeline.h"
 
 #include "base/limits.h"
 #include "base/number.h"
 #include "scripts/state/functions.h"
 #include "sim/checks/reference_log.h"
-#include "sim/redis/pipeline.h"
 #include "store/commands/call.h"
 #include "store/encoding/command_iterator.h"
 

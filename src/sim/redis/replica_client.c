@@ -10,7 +10,7 @@
 #include "base/memory.h"
 #include "sim/checks/reference_log.h"
 #include "sim/cluster.h"
-#include "sim/faults/crash_faults.h"
+#include "sim/faults/faults.h"
 #include "sim/redis/replies.h"
 #include "store/kv/kv.h"
 #include "store/records/source.h"

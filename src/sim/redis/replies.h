@@ -3,6 +3,8 @@
 #define SIM_REDIS_REPLIES_H
 
 #include "base/bytes.h"
+#include "sim/clients/tcp_link.h"
+#include "store/encoding/command.h"
 
 struct redis_reply {
     char kind;         /* '+', '-', ':', '$' or '*'; in RESP3 also '_', '%' and '>' */
@@ -36,5 +38,20 @@ __attribute__((format(printf, 2, 3))) void redis_put_words(struct buf *words, co
 
 /* Appends a request. `words` were written with buf_put_sized. */
 void redis_request_encode(struct slice words, struct buf *out);
+
+/* ---- uploads, and clients without a model ---- */
+
+/* Makes the server upload this connection's requests in parts of `part_size` bytes. `id` is the
+ * reply to CLIENT ID. Returns false if the server no longer has the connection. */
+bool redis_use_parts(struct tcp_link *link, const struct redis_reply *id, size_t part_size);
+
+/* Whether this run may have a client that checks its own replies, in a database that the model does
+ * not know. A run has at most one, and none if it checks memory faults, uploads or the change
+ * stream, because those checks need a model of all keys. */
+bool unmodelled_client_may_run(const struct simulation *simulation);
+
+/* Whether the command is from the client that uses `database`. All uploads count as that
+ * client's. */
+bool unmodelled_command(const struct command *command, uint8_t database);
 
 #endif

@@ -13,7 +13,6 @@
 #include "sim/checks/reference_log.h"
 #include "sim/cluster.h"
 #include "sim/faults/faults.h"
-#include "sim/faults/network_faults.h"
 #include "sim/redis/replies.h"
 #include "store/commands/call.h"
 

@@ -11,7 +11,6 @@
 #include "sim/cluster.h"
 #include "sim/faults/faults.h"
 #include "sim/types/collection_requests.h"
-#include "sim/types/model_collections.h"
 
 enum {
     RUNS_PERCENT = 40, /* percentage of the runs with these clients */

@@ -4,7 +4,7 @@
 #include "base/memory.h"
 #include "redis/state/resp/resp_write.h"
 #include "sim/checks/reference_log.h"
-#include "sim/redis/pipeline_scripts.h"
+#include "sim/redis/pipeline.h"
 #include "sim/redis/replies.h"
 #include "store/commands/call.h"
 #include "store/encoding/reply_value.h"

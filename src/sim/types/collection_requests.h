@@ -8,7 +8,7 @@
  *     BLMOVE queue-a marks LEFT LEFT 0e21         the target is a hash, which is an error
  *     MULTI, HSET marks client-1 20, ..., EXEC    the first command writes the number
  *
- * The model (model_collections.h) computes the reply to each entry, and the client must get exactly
+ * The model (model_collections.c) computes the reply to each entry, and the client must get exactly
  * that reply. So an element that was popped for one client never goes to another, and is never lost
  * while its client is still waiting. A request that ends with an UNKNOWN error or a lost connection
  * may be applied at most once.
@@ -17,6 +17,9 @@
 #define SIM_TYPES_COLLECTION_REQUESTS_H
 
 #include "sim/clients/workload.h"
+#include "store/encoding/command.h"
+
+struct model_collection;
 
 enum request_kind { REQUEST_PUSH, REQUEST_WAIT, REQUEST_TRANSACTION };
 
@@ -80,5 +83,23 @@ void collection_request_lose(struct collection_requests *requests,
 /* Checks an applied entry. Returns false if it is not from these requests. */
 bool collection_requests_applied(struct collection_requests *requests, uint64_t index,
                                  const struct command *command, const struct model_reply *reply);
+
+/* ---- model_collections.c ---- */
+
+struct model_collections {
+    struct model_collection *all;
+    size_t count;
+    size_t capacity;
+    struct buf reply;        /* of the newest command */
+    uint64_t time_ms;        /* cluster time */
+    uint64_t expired_fields; /* fields of hashes that were found to have expired */
+};
+
+void model_collections_done(struct model_collections *collections);
+
+/* Executes a call and returns its value (store/encoding/reply_value.h), which is valid until the
+ * next one. Returns false for an unknown command. */
+bool model_collections_call(struct model_collections *collections, const struct command *command,
+                            struct slice *ret_value);
 
 #endif

@@ -14,7 +14,7 @@
 #include "base/amounts.h"
 #include "base/assert.h"
 #include "base/number.h"
-#include "sim/faults/memory_faults.h"
+#include "sim/faults/faults.h"
 #include "sim/redis/replies.h"
 #include "store/encoding/command_iterator.h"
 #include "store/kv/kv.h"

@@ -10,7 +10,6 @@
 
 #include "base/assert.h"
 #include "sim/cluster.h"
-#include "sim/redis/common.h"
 #include "sim/redis/replies.h"
 
 enum {

@@ -1,4 +1,9 @@
-#include "sim/types/model_collections.h"
+/*
+ * A model of hashes, sets, sorted sets and lists, written from the description of Redis's commands
+ * and stored in plain arrays. It implements only the commands that the simulated clients send
+ * (collection_requests.c). It omits key expiry, which these clients do not use.
+ */
+#include "sim/types/collection_requests.h"
 
 #include "base/assert.h"
 #include "base/memory.h"

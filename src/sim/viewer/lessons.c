@@ -1,6 +1,6 @@
 /* The first matching pattern wins. test/sim/test_lessons.py compares the functions, files and
  * patterns with the trace events in src/raft. */
-#include "sim/viewer/lessons.h"
+#include "sim/viewer/report.h"
 
 #include "base/glob.h"
 #include "base/json.h"

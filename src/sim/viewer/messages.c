@@ -3,7 +3,7 @@
  * Client connections have readers too. Redis protocol traffic does not consist of frames and is
  * ignored.
  */
-#include "sim/viewer/messages.h"
+#include "sim/viewer/report.h"
 
 #include "base/memory.h"
 #include "sim/cluster.h"

@@ -1,4 +1,5 @@
-#include "sim/viewer/orders.h"
+/* Executes and reports orders, which are the actions requested by the user or by a scene. */
+#include "sim/viewer/scene_player.h"
 
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"

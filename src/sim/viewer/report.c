@@ -23,8 +23,6 @@
 #include "log/entry.h"
 #include "sim/checks/reference_log.h"
 #include "sim/cluster.h"
-#include "sim/viewer/lessons.h"
-#include "sim/viewer/messages.h"
 #include "store/commands/call.h"
 #include "store/encoding/command.h"
 

@@ -18,7 +18,7 @@
 #include "console/pages/pages.h"
 #include "io/io.h"
 #include "kvapp/err.h"
-#include "sim/viewer/lessons.h"
+#include "sim/viewer/report.h"
 #include "sim/viewer/scenes.h"
 #include "sim/viewer/web/replay.h"
 #include "sim/viewer/web/watch.h"
