@@ -1,4 +1,10 @@
-#include "console/command_list.h"
+/*
+ * The body of the console's write route: a JSON array of Redis commands, each an array of
+ * percent-encoded words. Pure.
+ *
+ *     [["SET", "greeting", "hello%20world"], ["TTL", "greeting"]]
+ */
+#include "console/command_route.h"
 
 #include "redis/state/resp/resp_client.h"
 #include "wire/http/http_request.h"

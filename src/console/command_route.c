@@ -3,7 +3,6 @@
 #include "base/number.h"
 #include "console/browse/admission.h"
 #include "console/browse/browse.h"
-#include "console/command_list.h"
 #include "console/pages/pages.h"
 #include "redis/state/resp/resp_client.h"
 #include "server/connections/front.h"

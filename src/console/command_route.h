@@ -10,6 +10,7 @@
 #ifndef CONSOLE_COMMAND_ROUTE_H
 #define CONSOLE_COMMAND_ROUTE_H
 
+#include "base/bytes.h"
 #include "etcd/state/auth.h"
 #include "server/connections/connections.h"
 #include "wire/http/http_request.h"
@@ -38,5 +39,14 @@ bool command_route_translate(const struct http_request *request, struct slice bo
 /* Frees the connection's HTTP state, and `handover`. Returns as a protocol's `take` does. */
 int command_route_hand_over(struct client_connection *connection,
                             struct command_handover *handover);
+
+/* ---- command_list.c ---- */
+
+/* Appends the commands as RESP requests, which take at most COMMAND_LIST_GROWTH times the size of
+ * the body. Returns NULL, or why the body is refused; `out` is then undefined. Commands that change
+ * the connection's user or protocol are refused. */
+const char *command_list_decode(struct slice body, struct buf *out);
+
+enum { COMMAND_LIST_GROWTH = 2 };
 
 #endif

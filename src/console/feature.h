@@ -2,8 +2,7 @@
 #ifndef CONSOLE_FEATURE_H
 #define CONSOLE_FEATURE_H
 
-#include "console/dashboard/history.h"
-#include "console/dashboard/panels.h"
+#include "console/dashboard/dashboard.h"
 #include "console/site.h"
 #include "server/feature.h"
 #include "store/feature.h"

@@ -15,7 +15,6 @@ console_sources = files(
     'browse/indexes.c',
     'browse/key_list.c',
     'browse/memory.c',
-    'browse/permissions.c',
     'browse/read_log.c',
     'browse/reply.c',
     'browse/scan.c',

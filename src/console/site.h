@@ -2,16 +2,22 @@
 #ifndef CONSOLE_SITE_H
 #define CONSOLE_SITE_H
 
+#include "server/connections/connections.h"
+
 struct kvapp_node;
 
 /* Each is NULL until it is first used. */
 struct console_state {
     struct console_session *sessions;  /* sessions.h */
-    struct recent_reads *recent_reads; /* browse/read_log.h */
-    struct sample_history *history;    /* dashboard/history.h */
+    struct recent_reads *recent_reads; /* browse/read_log.c */
+    struct sample_history *history;    /* dashboard/history.c */
 };
 
 void console_site_init(struct kvapp_node *node);
 void console_site_done(struct kvapp_node *node);
+
+/* ---- tunnel.c ---- */
+
+extern const struct protocol tunnel_protocol;
 
 #endif

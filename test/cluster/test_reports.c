@@ -8,8 +8,7 @@
 #include "cluster/raft_inputs/inputs.h"
 #include "cluster/snapshots/snapshots.h"
 #include "cluster/witness/witness.h"
-#include "console/dashboard/history.h"
-#include "console/dashboard/http_cluster.h"
+#include "console/dashboard/dashboard.h"
 #include "server_cluster.h"
 
 static bool all_are_connected(struct cluster *cluster)

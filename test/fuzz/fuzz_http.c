@@ -5,7 +5,7 @@
  */
 #include "base/assert.h"
 #include "base/hash.h"
-#include "console/command_list.h"
+#include "console/command_route.h"
 #include "kvapp/err.h"
 #include "redis/state/resp/resp_client.h"
 #include "wire/http/http_request.h"

@@ -6,7 +6,7 @@
  * by default only the header Kvapp-Login counts, which no proxy adds: it has a password that the
  * viewer knows, the ticket (ticket.h), or the id of a session that was opened with them
  * (console/sessions.h). A request that came through the client port needs no such proof
- * (console/tunnel.h).
+ * (console/tunnel.c).
  */
 #ifndef CONSOLE_BROWSE_ADMISSION_H
 #define CONSOLE_BROWSE_ADMISSION_H

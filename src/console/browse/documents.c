@@ -7,7 +7,7 @@
  */
 #include "base/amounts.h"
 #include "base/json.h"
-#include "console/browse/reply.h"
+#include "console/browse/query.h"
 #include "types/json/packed.h"
 #include "types/json/path.h"
 #include "types/json/printer.h"

@@ -1,7 +1,7 @@
 /* Keys of etcd's keyspace, with their versions (newest first) and leases. */
 #include "base/amounts.h"
 #include "base/json.h"
-#include "console/browse/reply.h"
+#include "console/browse/query.h"
 #include "etcd/state/keyspace.h"
 #include "etcd/state/versions.h"
 

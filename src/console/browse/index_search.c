@@ -6,7 +6,7 @@
  */
 #include "base/json.h"
 #include "base/number.h"
-#include "console/browse/reply.h"
+#include "console/browse/query.h"
 #include "search/index_access.h"
 #include "search/state/definitions/schema.h"
 #include "server/connections/front.h"

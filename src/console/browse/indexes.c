@@ -1,8 +1,7 @@
 /* Search indexes: their list, and the definition of one. A user sees only the indexes on which
  * FT.INFO would succeed. The figures are those of this server. */
 #include "base/json.h"
-#include "console/browse/read_log.h"
-#include "console/browse/reply.h"
+#include "console/browse/query.h"
 #include "search/index_access.h"
 #include "search/state/definitions/catalog.h"
 #include "server/connections/front.h"

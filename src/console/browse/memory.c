@@ -6,7 +6,7 @@
  * response ends does not depend on hidden keys.
  */
 #include "base/json.h"
-#include "console/browse/reply.h"
+#include "console/browse/query.h"
 #include "server/connections/front.h"
 #include "server/logins/login.h"
 #include "store/kv/memory_scan.h"

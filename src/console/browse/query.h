@@ -4,6 +4,7 @@
 
 #include "console/browse/viewer.h"
 #include "store/values/map.h"
+#include "store/values/string_value.h"
 
 struct index_view;
 
@@ -34,7 +35,7 @@ enum parameter {
 
 extern const char *const parameter_names[PARAMETERS];
 
-/* What a listing of keys or elements keeps between its steps: scan.h. */
+/* What a listing of keys or elements keeps between its steps: scan.c. */
 struct key_scan {
     struct buf position; /* The next key, which may be hidden, or the cursor of an element. */
     struct glob *glob;   /* NULL: no pattern */
@@ -94,9 +95,6 @@ typedef enum route_step route_function(struct query *query);
 enum route_step route_keyspaces(struct query *query);
 enum route_step route_keys(struct query *query);
 
-/* permissions.c */
-enum route_step route_permissions(struct query *query);
-
 /* memory.c */
 enum route_step route_memory(struct query *query);
 
@@ -114,6 +112,7 @@ enum route_step route_pending(struct query *query);
 enum route_step streams_put_value(struct query *query, const struct item *item);
 
 /* commands.c */
+enum route_step route_permissions(struct query *query);
 enum route_step route_commands(struct query *query);
 
 /* documents.c */
@@ -133,5 +132,86 @@ enum route_step route_etcd_value(struct query *query);
 /* Appends a list entry with the newest version of the key, if it has any, even a deleted one. */
 void etcd_keys_put_entry(struct query *query, struct slice key);
 void etcd_keys_put_facts(struct query *query, const struct item *item);
+
+/* ---- read_log.c ---- */
+
+/* Records that a route has returned names or values of keys. */
+void read_log_success(const struct query *query, const char *route);
+
+/* Records that the user may not use a "command" or a "key". */
+void read_log_refusal(const struct query *query, const char *kind, struct slice name);
+
+/* ---- scan.c ---- */
+
+enum { SEARCHED_SIZE_MAX = 64 * 1024 }; /* bytes of an element or a stream entry */
+
+/* Call it in each step. The first call compiles `match`, sets the position to `prefix` followed by
+ * `from`, and opens the JSON array. Returns false, and fails the query, if `match` is too long. */
+bool scan_prepare(struct query *query, struct slice prefix, const char *array);
+
+/* The same for the elements of a collection, whose `order` it also reads. */
+bool scan_prepare_elements(struct query *query, enum value_type type);
+
+/* Starts the clock of a step. Call it after seeking the position. */
+void scan_begin_step(struct query *query);
+
+/* Counts a visited key or element, and updates scan.has_time. */
+void scan_count(struct query *query, bool was_costly);
+
+/* Whether to respond now, because the page is full or a progress report is due. */
+bool scan_should_respond(const struct query *query);
+
+/* Matches the first *budget bytes of a text against the pattern, and reduces *budget. */
+bool scan_matches(struct query *query, struct string_value text, size_t *budget);
+
+/* Counts an element. `budget` is what remains of its SEARCHED_SIZE_MAX bytes. Only searches have a
+ * time limit: a plain page is read in one step, so that it shows a consistent state of the
+ * collection. */
+void scan_count_element(struct query *query, bool is_match, size_t budget);
+
+/* Closes the array of elements. With `has_more`, the position becomes `next`. */
+enum route_step scan_finish_elements(struct query *query, bool has_more);
+
+/* ---- reply.c ---- */
+
+/* Replaces the response by an error. Returns ROUTE_DONE. */
+enum route_step reply_fail(struct query *query, int status, const char *sentence);
+
+/* Fails the query because the user may not run this command, and records the refusal. */
+enum route_step reply_lacks(struct query *query, const char *command);
+
+/* Checks a permission of the user. If it is missing, fails the query and records the refusal. */
+bool reply_needs(struct query *query, const char *command, struct slice key);
+
+/* Reads an optional number. Returns false, and fails the query, if the parameter is malformed. */
+bool reply_needs_number(struct query *query, enum parameter parameter, uint64_t absent,
+                        uint64_t *ret_number);
+
+/* Reads the optional `order`. Returns false, and fails the query, if it is not asc or desc. */
+bool reply_needs_order(struct query *query, bool is_backward_by_default, bool *ret_is_backward);
+
+/* Whether a page with `count` items has room for another one. */
+bool reply_has_room(const struct query *query, size_t count);
+
+/* Appends the remaining time and the expiry time, unless `expires_ms` is 0. */
+void reply_put_expiry(struct query *query, uint64_t expires_ms);
+
+void reply_put_escaped(struct buf *out, const char *name, struct slice bytes);
+
+/* The same for an element of the current array. */
+void reply_put_element(struct buf *out, struct slice bytes);
+
+/* Appends the member {"size": ..., "bytes": ...} with the first bytes of a value. */
+void reply_put_preview(struct buf *out, const char *name, struct string_value value);
+
+/* The same for a name, which is complete if it is short enough to be a parameter. */
+void reply_put_name(struct buf *out, const char *name, struct slice bytes);
+
+/* Appends "value" with the bytes from the offset in `from` on, and "next" if more follow. "before"
+ * has the preceding bytes that may belong to the same UTF-8 character. */
+void reply_put_range(struct query *query, struct string_value value);
+
+/* Appends "next": the parameter `from` of the following page. */
+void reply_put_next(struct buf *out, uint64_t from);
 
 #endif

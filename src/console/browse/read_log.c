@@ -1,4 +1,9 @@
-#include "console/browse/read_log.h"
+/*
+ * The key browser's records in the audit log. Live views repeat their requests every few seconds,
+ * so a record is left out if the same one was written in the last minute: same client host, same
+ * user, same content.
+ */
+#include "console/browse/query.h"
 
 #include "base/memory.h"
 #include "console/site.h"

@@ -1,9 +1,12 @@
-#include "console/browse/reply.h"
+/*
+ * Writes the responses of the key browser. Keys and values are arbitrary bytes, which JSON cannot
+ * hold, so their strings are percent-encoded. A response is plain ASCII without markup characters.
+ */
+#include "console/browse/query.h"
 
 #include "base/amounts.h"
 #include "base/json.h"
 #include "base/number.h"
-#include "console/browse/read_log.h"
 
 #include <inttypes.h>
 

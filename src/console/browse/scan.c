@@ -1,9 +1,9 @@
-#include "console/browse/scan.h"
+/* Divides a listing or a search into small steps. Its state is query->scan. */
+#include "console/browse/query.h"
 
 #include "base/amounts.h"
 #include "base/glob.h"
 #include "base/json.h"
-#include "console/browse/reply.h"
 #include "server/connections/front.h"
 
 enum {

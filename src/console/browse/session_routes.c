@@ -11,7 +11,7 @@
 #include "base/json.h"
 #include "base/protobuf.h"
 #include "console/browse/admission.h"
-#include "console/dashboard/http_shards.h"
+#include "console/dashboard/dashboard.h"
 #include "console/sessions.h"
 #include "server/connections/front.h"
 #include "server/http_port/http_pages.h"

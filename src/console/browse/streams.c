@@ -3,8 +3,7 @@
 #include "base/amounts.h"
 #include "base/json.h"
 #include "base/number.h"
-#include "console/browse/reply.h"
-#include "console/browse/scan.h"
+#include "console/browse/query.h"
 #include "store/values/string_value.h"
 #include "types/stream/stream_groups.h"
 

@@ -1,4 +1,11 @@
-#include "console/dashboard/history.h"
+/*
+ * The last hour of this server's load, so that the web page can draw its graphs as soon as it
+ * opens. A sample copies counters that the server keeps anyway, so requests pay nothing for it.
+ *
+ * Each server keeps its own samples, so a restart erases its share. Polling the members would cost
+ * traffic even while no page is open, and replicating samples would fill the log.
+ */
+#include "console/dashboard/dashboard.h"
 
 #include "base/amounts.h"
 #include "base/json.h"

@@ -1,4 +1,6 @@
-#include "console/dashboard/http_activity.h"
+/* The page /activity: the activity report of this server, as JSON. A request makes the server
+ * count for some seconds (server/connections/activity.h). */
+#include "console/dashboard/dashboard.h"
 
 #include "base/json.h"
 #include "base/utf8.h"

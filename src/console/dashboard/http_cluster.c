@@ -1,10 +1,9 @@
-#include "console/dashboard/http_cluster.h"
+/* The path /cluster: the status of all members, for the web page at "/". */
+#include "console/dashboard/dashboard.h"
 
 #include "base/json.h"
 #include "cluster/interface/health.h"
 #include "cluster/peers/reports.h"
-#include "console/dashboard/http_shards.h"
-#include "console/dashboard/panels.h"
 #include "server/connections/front.h"
 #include "server/http_port/http_status.h"
 

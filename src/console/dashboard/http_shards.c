@@ -1,4 +1,5 @@
-#include "console/dashboard/http_shards.h"
+/* What the console learns about the shards. In a cluster without shards, nothing is appended. */
+#include "console/dashboard/dashboard.h"
 
 #include "base/json.h"
 #include "server/connections/front.h"

@@ -1,4 +1,11 @@
-#include "console/dashboard/panels.h"
+/*
+ * The part of /cluster that fills the panels of the web page. A panel is null while its feature is
+ * not in use, and is omitted while the server cannot tell.
+ *
+ * The page may be open to clients without a login. So panels never contain keys, values, command
+ * arguments, passwords, or names that clients have chosen.
+ */
+#include "console/dashboard/dashboard.h"
 
 #include "base/amounts.h"
 #include "base/json.h"

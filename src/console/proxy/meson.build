@@ -4,7 +4,6 @@ console_proxy_sources = files(
     'gate.c',
     'relay.c',
     'routes.c',
-    'tunnel.c',
     'upstreams.c',
     'wire.c',
 )

@@ -9,7 +9,7 @@
 #ifndef CONSOLE_PROXY_UPSTREAMS_H
 #define CONSOLE_PROXY_UPSTREAMS_H
 
-#include "console/proxy/tunnel.h"
+#include "console/proxy/wire.h"
 
 /* From worst to best. */
 enum upstream_health {

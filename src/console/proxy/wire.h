@@ -10,6 +10,7 @@
 
 #include "io/send_buffer.h"
 #include "io/tls.h"
+#include "wire/http/http_response.h"
 
 /* What the wires of an event loop share. */
 struct wires {
@@ -62,5 +63,33 @@ static inline uint64_t wire_idle_us(const struct wire *wire)
 {
     return io_now_us(wire->wires->io) - wire->active_us;
 }
+
+/* ---- tunnels ---- */
+
+enum tunnel_state { TUNNEL_CLOSED, TUNNEL_OPENING, TUNNEL_OPEN };
+
+/* A zeroed struct is closed. */
+struct tunnel {
+    enum tunnel_state state;
+    struct wire *wire;             /* NULL while it is closed */
+    struct http_response response; /* to the newest request */
+};
+
+enum { TUNNEL_ERROR_SIZE = 320 };
+
+void tunnel_open(struct tunnel *tunnel, struct wires *wires, const char *address,
+                 const struct io_tls *tls);
+void tunnel_close(struct tunnel *tunnel);
+
+/* Continues the handshake. Returns false, with the cause and any remedy, if the tunnel has failed
+ * and has no unread bytes. The caller then closes it. */
+bool tunnel_poll(struct tunnel *tunnel, char ret_error[TUNNEL_ERROR_SIZE]);
+
+/* Resets `response`, and returns the buffer for the next request. The tunnel must be open. */
+struct buf *tunnel_begin_request(struct tunnel *tunnel);
+
+/* Consumes what has arrived of the response. Appends its bytes to `raw`, and its decoded body to
+ * `body`. Either may be NULL. */
+void tunnel_read_response(struct tunnel *tunnel, struct buf *raw, struct buf *body);
 
 #endif

@@ -33,7 +33,7 @@ void replication_put_role(const struct front *front, const struct resp_writer *w
 /* Returns the bytes of the stream that the slowest replica has not acknowledged. */
 uint64_t replication_lag(const struct front *front);
 
-/* Appends "replicas": see console/dashboard/panels.h. */
+/* Appends "replicas": see console/dashboard/panels.c. */
 void replication_put_panel(const struct front *front, struct buf *out);
 
 /* ---- abilities.c ---- */

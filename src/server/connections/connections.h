@@ -85,7 +85,7 @@ struct protocol {
     /* Appends the durations of all requests to the page /metrics: statistics_write_requests. The
      * HTTP port has none. */
     void (*write_metrics)(struct front *front, const char *metric, struct buf *out);
-    /* Appends the protocol's own panels (console/dashboard/panels.h), once the keys are loaded. May
+    /* Appends the protocol's own panels (console/dashboard/panels.c), once the keys are loaded. May
      * be NULL. */
     void (*put_panels)(struct front *front, struct buf *out);
     /* Appends the number of requests of each command, and how long they took, as entries of
@@ -129,7 +129,7 @@ struct client_connection {
     bool has_begun; /* The first bytes have arrived, and were decrypted if the client uses TLS. */
     bool is_at_etcd_port;
     bool is_remote; /* The client's address is not a loopback address. */
-    bool is_tunnel; /* It has come to the HTTP port through the client port: console/tunnel.h. */
+    bool is_tunnel; /* It has come to the HTTP port through the client port: console/tunnel.c. */
     struct console_request console;
     bool renews_leases;   /* It has sent an etcd keepalive, so a busy node does not pause it. */
     struct spare *spare;  /* NULL: the connection is within the limits */

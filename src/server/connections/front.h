@@ -53,7 +53,7 @@ struct port {
                                                         last one is followed by NULL */
     const struct protocol *grpc;   /* the last of `protocols`, but its preface is tried first */
     const struct protocol *ticket; /* has a preface too: console/browse/ticket.h. May be NULL. */
-    const struct protocol *tunnel; /* the same: console/tunnel.h */
+    const struct protocol *tunnel; /* the same: console/tunnel.c */
     /* The etcd port is a second listener for the client port. On it, a connection that does not
      * begin with the gRPC preface uses the `gateway` protocol. */
     struct io_listeners etcd_listeners;
