@@ -1,4 +1,9 @@
-#include "tools/migrate/exposure.h"
+/*
+ * A migration must not publish what its source protects. So it refuses to copy a source that needs
+ * a password or a client certificate into a cluster that needs neither, unless the operator passes
+ * --publish-data.
+ */
+#include "tools/migrate/migrate.h"
 
 /* No key pattern of a restricted user is likely to match it. */
 #define PROBED_KEY "kvapp-migrate-probe"

@@ -7,7 +7,7 @@
  *       └────────────┴──────────────┘ a lost connection; see retry_pause_ms
  *
  * A source only provides the steps. The safety checks and phase reports are part of the transitions
- * in follow.c and copy.c, so that no source can omit them.
+ * in follow.c, so that no source can omit them.
  */
 #ifndef TOOLS_MIGRATE_FOLLOW_H
 #define TOOLS_MIGRATE_FOLLOW_H
@@ -79,9 +79,6 @@ bool follow_begin(struct link_follower *follower);
 
 /* Follows, and reconnects, until the link ends. */
 enum link_end follow_run(struct link_follower *follower);
-
-/* copy.c: the transition through "copying". */
-bool follow_copy(struct link_follower *follower);
 
 /* Ends the link, and prints the evidence and the operator's choices. Returns false. */
 bool follow_refuse_rewind(struct link_follower *follower, const char *format, ...)

@@ -4,7 +4,7 @@
 #include "config/program/interrupt.h"
 #include "tools/common/exit_status.h"
 #include "tools/common/unnamed_cluster.h"
-#include "tools/migrate/from_etcd/etcd.h"
+#include "tools/migrate/from_etcd/follower.h"
 #include "tools/migrate/from_redis/source.h"
 
 #include <stdlib.h>

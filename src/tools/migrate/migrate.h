@@ -60,4 +60,25 @@ bool migrate_fail(const char *format, ...) __attribute__((format(printf, 1, 2)))
 bool migrate_fail_at(const struct target *target);
 bool migrate_fail_at_target(const struct migration *migration);
 
+/* ---- exposure.c ---- */
+
+/* What a client without a login may read. */
+enum exposure {
+    EXPOSES_NOTHING,
+    EXPOSES_SOME_KEYS,
+    EXPOSES_ALL_KEYS,
+};
+
+/* With --publish-data, the result is EXPOSES_NOTHING. Leaves errors in the target. */
+bool exposure_of_target(struct migration *migration, enum exposure *ret_exposure);
+
+/* Asks the Redis or kvapp server at this address. */
+enum exposure exposure_of_redis(const struct migration *migration, const char *address);
+
+/* Whether the migration presents a client certificate to its source. */
+bool exposure_has_source_certificate(const struct migration *migration);
+
+/* The refusal, with its remedy. */
+extern const char exposure_sentence[];
+
 #endif

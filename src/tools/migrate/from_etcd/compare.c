@@ -1,4 +1,5 @@
-#include "tools/migrate/from_etcd/compare.h"
+/* --check and --verify for etcd. They change nothing. The source must be connected. */
+#include "tools/migrate/from_etcd/follower.h"
 
 #include "base/escape.h"
 #include "base/protobuf.h"

@@ -1,9 +1,21 @@
-#include "tools/migrate/from_etcd/cut_over.h"
+/*
+ * --cut-over for etcd. It is safe to repeat after any failure.
+ *
+ *     step                          who accepts writes    after a failure
+ *     take the link, catch up       etcd                  nothing to undo
+ *     fence etcd, copy the rest     nobody                the fence is cleared
+ *     remove the link               the cluster           the fence stays
+ *
+ * The fence is the alarm CORRUPT, because etcd has no read-only mode, and NOSPACE still allows
+ * deletes and lets leases expire. The alarm names an id that no member has, so clearing it cannot
+ * hide real corruption. Each cut-over uses its own id, so a failed one cannot reopen etcd after
+ * another has succeeded.
+ */
+#include "tools/migrate/from_etcd/follower.h"
 
 #include "base/protobuf.h"
 #include "etcd/state/import.h"
 #include "etcd/state/messages.h"
-#include "tools/migrate/from_etcd/leases.h"
 
 #include <inttypes.h>
 

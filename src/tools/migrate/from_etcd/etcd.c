@@ -1,8 +1,5 @@
-#include "tools/migrate/from_etcd/etcd.h"
-
-#include "tools/migrate/from_etcd/compare.h"
-#include "tools/migrate/from_etcd/cut_over.h"
-#include "tools/migrate/from_etcd/leases.h"
+/* `kvapp migrate etcd://...` in all its modes. */
+#include "tools/migrate/from_etcd/follower.h"
 
 static bool warn_if_fenced(struct etcd_follower *follower)
 {

@@ -4,8 +4,7 @@
 #include "base/protobuf.h"
 #include "etcd/state/import.h"
 #include "etcd/state/messages.h"
-#include "tools/migrate/exposure.h"
-#include "tools/migrate/from_etcd/history.h"
+#include "tools/migrate/migrate.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -94,4 +94,83 @@ bool etcd_follower_commit(struct etcd_follower *follower);
 /* Updates and prints the losses of users, and fails if one is not accepted. */
 bool etcd_follower_review_users(struct etcd_follower *follower);
 
+/* ---- compare.c ---- */
+
+/* Reports the size of etcd's data, and any problems that would prevent a migration. */
+bool etcd_check(struct etcd_follower *follower);
+
+/* Compares all keys at the newest revision that both sides have. */
+bool etcd_verify(struct etcd_follower *follower);
+
+/* ---- the cluster's keys ---- */
+
+/* Lists the keys of the cluster's copy of etcd, in order. No transaction may be in flight. */
+
+/* Set the first field, and zero the rest. */
+struct copy_scan {
+    int64_t revision; /* 0: the newest one, even of an incomplete copy */
+    bool has_begun;
+    struct buf page;
+    struct response rest; /* of the page */
+    struct slice cursor;  /* in the page */
+    struct slice key;     /* the current one; empty at the end */
+    int64_t digest;
+};
+
+/* Moves to the first or next key. Returns false after a setback. */
+bool copy_scan_next(struct copy_scan *scan, struct etcd_follower *follower);
+void copy_scan_done(struct copy_scan *scan);
+
+/* Compares the key of etcd's KeyValue with the current one. The end of a scan sorts last. */
+int copy_scan_order(const struct copy_scan *scan, struct slice key_value);
+
+/* ---- cut_over.c ---- */
+
+/* Warns that the cut-over is one-way. Called by --check, and before a cut-over changes anything. */
+void etcd_say_one_way(void);
+
+/* The source must be connected. */
+bool etcd_cut_over(struct etcd_follower *follower);
+
+/* --roll-back --force: clears the alarms of all cut-overs, and makes the cluster refuse writes. */
+bool etcd_roll_back(struct etcd_follower *follower);
+
+/* ---- etcd.c ---- */
+
+/* Returns false after it has printed why. */
+bool migrate_etcd(struct migration *migration);
+
+/* Connects to the source, and runs a step such as etcd_follow, which also ends when *stops is set.
+ * `stops` may be NULL. Returns false after it has printed why. */
+bool etcd_run(struct migration *migration, bool (*step)(struct etcd_follower *follower),
+              const atomic_bool *stops);
+
+/* Follows until a cut-over, and retries after transient errors. */
+bool etcd_follow(struct etcd_follower *follower);
+
+/* ---- history.c ---- */
+
+/* Before the cluster resumes at follower->revision, which etcd has not compacted. */
+bool etcd_history_check_resume(struct etcd_follower *follower);
+
+/* Before a new copy replaces the one of follower->revision. */
+bool etcd_history_check_copy(struct etcd_follower *follower);
+
+/* Stores the record, once the copy is known to match etcd. */
+bool etcd_history_remember(struct etcd_follower *follower);
+
+/* ---- leases.c ---- */
+
+/* Tells a running follower whether a cut-over needs it to stay after it has lost its link. */
+bool etcd_leases_announce_cut_over(struct etcd_follower *follower, bool is_running);
+
+/* Waits for the end of an announced cut-over. */
+bool etcd_leases_await_cut_over(struct etcd_follower *follower);
+
+/* Whether the cluster holds leases. */
+bool etcd_leases_are_held(struct etcd_follower *follower, bool *ret_are_held);
+
+/* Returns when none is held any more. The source need not be connected. */
+bool etcd_leases_release(struct etcd_follower *follower, bool *ret_were_held);
+
 #endif

@@ -1,9 +1,18 @@
-#include "tools/migrate/from_etcd/history.h"
+/*
+ * Decides whether etcd still has every write that the cluster has copied. A restored or emptied
+ * etcd may keep its cluster id, and soon passes the old revision.
+ *
+ * Each revision needs an entry of etcd's Raft log, so the log's index minus the revision never
+ * decreases, unless a restore starts a new log. The link has a record of that difference. If it has
+ * decreased, or if the keys may differ for another reason, all keys are compared.
+ *
+ * The functions return false after a setback.
+ */
+#include "tools/migrate/from_etcd/follower.h"
 
 #include "base/number.h"
 #include "base/protobuf.h"
 #include "etcd/state/import.h"
-#include "tools/migrate/from_etcd/compare.h"
 
 #include <inttypes.h>
 

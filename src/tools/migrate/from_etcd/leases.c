@@ -1,4 +1,11 @@
-#include "tools/migrate/from_etcd/leases.h"
+/*
+ * Releases the leases that a cut-over holds (etcd/state/import.h). The old etcd still confirms
+ * keepalives, so a lease may expire in the cluster only once it has expired there, or etcd has
+ * stopped. The holds are state of the cluster, so killing the command ends no lease early.
+ *
+ * The first function returns false after a setback. The others print why they fail.
+ */
+#include "tools/migrate/from_etcd/follower.h"
 
 #include "base/amounts.h"
 #include "base/number.h"

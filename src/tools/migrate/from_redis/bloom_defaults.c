@@ -1,4 +1,8 @@
-#include "tools/migrate/from_redis/bloom_defaults.h"
+/*
+ * Redis replicates a command that creates a Bloom filter without the parameters that it took from
+ * its settings. The migration adds them, so that both sides create the same filter.
+ */
+#include "tools/migrate/from_redis/feed.h"
 
 #include "base/number.h"
 #include "tools/migrate/migrate.h"

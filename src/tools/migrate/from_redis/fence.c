@@ -1,4 +1,11 @@
-#include "tools/migrate/from_redis/fence.h"
+/*
+ * Fencing: makes a source refuse writes, so that only the cluster accepts them. The functions print
+ * why they fail.
+ *
+ * The fence encodes the original value of the setting that it overwrites, because a forced rollback
+ * must work while the cluster is down.
+ */
+#include "tools/migrate/from_redis/source.h"
 
 #include "base/number.h"
 #include "tools/migrate/from_redis/mirror.h"

@@ -2,7 +2,6 @@
 
 #include "base/amounts.h"
 #include "config/program/interrupt.h"
-#include "tools/migrate/from_redis/history.h"
 
 #include <string.h>
 

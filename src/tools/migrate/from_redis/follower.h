@@ -114,4 +114,21 @@ bool follower_reach_dumps(struct follower *follower);
  * a failover, the new primary may lack some. */
 bool follower_shares_history(struct follower *follower);
 
+/* ---- history.c ---- */
+
+/* The server that a follower is connected to. Its address is the follower's name. */
+struct history_source {
+    const struct migration *migration; /* of the follower's thread */
+    bool is_kvapp;
+    const char *stream_id; /* of the follower's replication stream; NULL with --scan */
+};
+
+/* The step check_history of follow.h. Prints why it fails. A first copy that is still partial
+ * needs no check. */
+bool history_check(struct link_follower *follower, struct history_source source);
+
+/* Records the identity of a source whose copy is whole. After a failure, the next check only has
+ * less evidence. */
+void history_remember(struct link_follower *follower, struct history_source source);
+
 #endif

@@ -7,7 +7,6 @@
 
 #include "base/escape.h"
 #include "tools/migrate/from_redis/dumps.h"
-#include "tools/migrate/from_redis/index_copy.h"
 #include "tools/migrate/from_redis/indexes.h"
 #include "types/dump/index_record.h"
 #include "types/dump/load.h"

@@ -1,4 +1,16 @@
-#include "tools/migrate/from_redis/history.h"
+/*
+ * Decides whether a source that cannot resume still has every write that the cluster has copied:
+ *
+ *     evidence                                                      conclusion
+ *     its stream continues ours, from our last write or later       it has them
+ *     its stream continues ours, from an earlier offset             it has gone back in time
+ *     it is the same Redis process, or the same history of a site   it has them
+ *     none, as after a restart from an append-only file             compare all keys
+ *
+ * The comparison cannot tell a lost write from a later one, so any of the cluster's keys that the
+ * source lacks or has changed stops the migration. The link has a record of the source's identity.
+ */
+#include "tools/migrate/from_redis/follower.h"
 
 #include "base/amounts.h"
 #include "base/memory.h"

@@ -1,4 +1,6 @@
-#include "tools/migrate/from_redis/index_copy.h"
+/* Brings the source's search indexes into the cluster. An index that kvapp does not support is a
+ * loss, and does not stop the migration. */
+#include "tools/migrate/from_redis/indexes.h"
 
 #define UNSUPPORTED "ft.dictadd ft.dictdel"
 

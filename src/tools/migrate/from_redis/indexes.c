@@ -1,7 +1,5 @@
 #include "tools/migrate/from_redis/indexes.h"
 
-#include "tools/migrate/from_redis/index_copy.h"
-
 /* ---- listing ---- */
 
 static void note_refusal(struct server_indexes *indexes, const struct response *reply)

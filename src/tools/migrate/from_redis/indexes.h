@@ -5,6 +5,7 @@
 
 #include "tools/indexes/index_commands.h"
 #include "tools/migrate/from_redis/source.h"
+#include "tools/migrate/loss_list.h"
 
 struct server_indexes {
     struct buf list;    /* The caller frees it. */
@@ -26,5 +27,23 @@ bool source_check_index_rollback(struct source *source, struct losses *losses);
 /* For the end of a rollback, because a Redis replica does not receive definitions: creates the
  * indexes, aliases and synonyms that the source lacks. */
 void source_restore_indexes(struct source *source);
+
+/* ---- index_copy.c ---- */
+
+/* Adds a command to the applier's transaction, or else a loss. Returns whether it was added. */
+bool index_copy_add(struct loss_writer *writer, struct index_command command);
+
+/* Whether a cluster with this feature level can take the command. If not, adds a loss. */
+bool index_copy_check(const struct index_command *command, uint64_t level, bool has_shards,
+                      struct losses *losses);
+
+/* Adds the loss of an index that is copied from FT.INFO or KV.INDEXES. Ignores other commands. */
+void index_copy_add_doubt(const struct index_command *command, struct losses *losses);
+
+/* Whether a replicated command with this name changes only the search module's definitions. */
+bool index_copy_takes(struct slice name);
+
+/* Appends the commands that turn the indexes of one list into those of another. */
+void index_copy_list_changes(struct slice before, struct slice after, struct buf *changes);
 
 #endif

@@ -1,14 +1,11 @@
 /* Starts or resumes a migration: creates the links, and runs one follower per primary, each in its
  * own thread. If one shard of a Redis Cluster fails over or needs a full sync, all start again,
- * unless the cluster has shards, too (pairs.h). */
+ * unless the cluster has shards, too (pairs.c). */
 #include "tools/migrate/from_redis/follower.h"
 
 #include "base/memory.h"
-#include "tools/migrate/from_redis/loss_review.h"
 #include "tools/migrate/from_redis/mirror.h"
-#include "tools/migrate/from_redis/pairs.h"
 #include "tools/migrate/from_redis/position.h"
-#include "tools/migrate/from_redis/site.h"
 #include "tools/migrate/from_redis/source.h"
 #include "tools/migrate/from_redis/user_records.h"
 

@@ -1,8 +1,8 @@
-#include "tools/migrate/from_redis/loss_review.h"
+/* Finds and reports the losses of a migration from Redis. The functions print why they fail. */
+#include "tools/migrate/from_redis/source.h"
 
 #include "tools/migrate/from_redis/indexes.h"
 #include "tools/migrate/from_redis/mirror.h"
-#include "tools/migrate/from_redis/site.h"
 
 enum { ALL_KINDS = LOSS_BIT(LOSS_KINDS) - 1 };
 

@@ -10,8 +10,6 @@
 #include "base/memory.h"
 #include "config/program/interrupt.h"
 #include "tools/migrate/from_redis/indexes.h"
-#include "tools/migrate/from_redis/loss_review.h"
-#include "tools/migrate/from_redis/site.h"
 
 #include <pthread.h>
 #include <stdlib.h>

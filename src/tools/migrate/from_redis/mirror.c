@@ -3,12 +3,10 @@
 #include "config/program/interrupt.h"
 #include "store/values/value_kind.h"
 #include "tools/migrate/from_redis/dumps.h"
-#include "tools/migrate/from_redis/history.h"
-#include "tools/migrate/from_redis/index_copy.h"
+#include "tools/migrate/from_redis/follower.h"
 #include "tools/migrate/from_redis/indexes.h"
 #include "tools/migrate/from_redis/position.h"
 #include "tools/migrate/from_redis/scan.h"
-#include "tools/migrate/from_redis/silent_changes.h"
 
 #include <stdlib.h>
 

@@ -1,8 +1,11 @@
-#include "tools/migrate/from_redis/one_way.h"
+/*
+ * Finds out whether a cut-over can be rolled back without loss, before it changes anything.
+ * --check and --cut-over print the same findings, each with its remedy.
+ */
+#include "tools/migrate/from_redis/source.h"
 
 #include "io/address.h"
 #include "tools/migrate/from_redis/acl.h"
-#include "tools/migrate/from_redis/source_modules.h"
 
 #define ONE_WAY "the cut-over will be one-way: a rollback loses the writes after it"
 

@@ -1,4 +1,10 @@
-#include "tools/migrate/from_redis/pairs.h"
+/*
+ * A migration into a sharded cluster. Slots cannot move there, so the source must be a Redis
+ * Cluster whose primaries have the same slots as the shards. Each primary and its shard form a
+ * *pair*, with a link of its own that is stored in the shard. Users and settings go from the first
+ * primary to shard 0. The functions print why they fail.
+ */
+#include "tools/migrate/from_redis/source.h"
 
 #include "base/memory.h"
 #include "config/program/interrupt.h"

@@ -10,13 +10,9 @@
 #include "base/hash.h"
 #include "config/program/interrupt.h"
 #include "tools/migrate/applier.h"
-#include "tools/migrate/from_redis/fence.h"
 #include "tools/migrate/from_redis/indexes.h"
-#include "tools/migrate/from_redis/pairs.h"
 #include "tools/migrate/from_redis/position.h"
-#include "tools/migrate/from_redis/rollback_users.h"
-#include "tools/migrate/from_redis/site.h"
-#include "tools/migrate/from_redis/source_modules.h"
+#include "tools/migrate/from_redis/rollback_plan.h"
 #include "tools/migrate/from_redis/user_records.h"
 
 enum { POLL_MS = 5 };

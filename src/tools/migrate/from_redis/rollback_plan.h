@@ -50,4 +50,16 @@ bool rollback_plan_make(struct rollback_plan *plan, const struct cluster_users *
                         struct source *source, struct shard *shard);
 void rollback_plan_done(struct rollback_plan *plan);
 
+/* ---- rollback_users.c ---- */
+
+enum rollback_users_mode {
+    USERS_CHECK,       /* Changes nothing. */
+    USERS_ALL_OR_NONE, /* Changes nothing if there is a loss that nobody has accepted. */
+    USERS_BEST_EFFORT,
+    USERS_REPORT_ONLY, /* The source accepts writes already, so its users may be the newer ones. */
+};
+
+/* Adds the users that cannot be copied to source->unstored. Prints any other failure. */
+bool rollback_users(struct source *source, enum rollback_users_mode mode);
+
 #endif

@@ -1,8 +1,12 @@
-#include "tools/migrate/from_redis/rollback_users.h"
+/*
+ * Copies the cluster's users to the source during a rollback, as rollback_plan.h decides. All
+ * differences that will remain are printed before the first change. The baseline is updated last,
+ * so a rerun completes whatever an interrupted rollback has left undone.
+ */
+#include "tools/migrate/from_redis/rollback_plan.h"
 
 #include "base/memory.h"
-#include "tools/migrate/from_redis/fence.h"
-#include "tools/migrate/from_redis/rollback_plan.h"
+#include "tools/migrate/from_redis/source.h"
 
 #include <stdlib.h>
 

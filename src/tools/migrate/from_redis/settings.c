@@ -2,8 +2,7 @@
  * default value, because the operator may have chosen another one on purpose. */
 #include "tools/migrate/from_redis/source.h"
 
-#include "tools/migrate/from_redis/bloom_defaults.h"
-#include "tools/migrate/from_redis/source_modules.h"
+#include "tools/migrate/from_redis/feed.h"
 
 #include <strings.h>
 

@@ -1,4 +1,9 @@
-#include "tools/migrate/from_redis/silent_changes.h"
+/*
+ * Changes for which Redis sends no keyspace event, so that --scan must look for them: flushes,
+ * SWAPDB, functions, indexes, the reads and ACKs of consumer groups, and all writes to Bloom
+ * filters and suggestion dictionaries.
+ */
+#include "tools/migrate/from_redis/mirror.h"
 
 #include "base/memory.h"
 #include "store/commands/call.h"

@@ -1,10 +1,14 @@
-#include "tools/migrate/from_redis/site.h"
+/*
+ * Copies what a standby site needs besides the replication stream when the source is another kvapp
+ * cluster: the users and settings, the revision, and the etcd keyspace. The etcd follower copies
+ * that keyspace over gRPC, with its own link. For other sources, these functions do nothing. They
+ * print the reason on failure.
+ */
+#include "tools/migrate/from_redis/source.h"
 
 #include "base/hash.h"
 #include "base/memory.h"
-#include "tools/migrate/from_etcd/compare.h"
-#include "tools/migrate/from_etcd/etcd.h"
-#include "tools/migrate/from_redis/fence.h"
+#include "tools/migrate/from_etcd/follower.h"
 #include "tools/migrate/from_redis/position.h"
 
 #include <pthread.h>

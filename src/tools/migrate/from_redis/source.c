@@ -1,12 +1,10 @@
 #include "tools/migrate/from_redis/source.h"
 
 #include "base/memory.h"
-#include "tools/migrate/exposure.h"
 #include "tools/migrate/follow.h"
 #include "tools/migrate/from_redis/mirror.h"
-#include "tools/migrate/from_redis/pairs.h"
 #include "tools/migrate/from_redis/position.h"
-#include "tools/migrate/from_redis/site.h"
+#include "tools/migrate/migrate.h"
 
 #include <stdlib.h>
 

@@ -2,7 +2,9 @@
 #ifndef TOOLS_MIGRATE_FROM_REDIS_SOURCE_H
 #define TOOLS_MIGRATE_FROM_REDIS_SOURCE_H
 
+#include "store/values/value_kind.h"
 #include "tools/migrate/applier.h"
+#include "tools/migrate/from_redis/slot_map.h"
 #include "tools/migrate/hand_over.h"
 #include "tools/migrate/loss_list.h"
 
@@ -10,7 +12,7 @@
 
 enum { TOKEN_SIZE = 24, RUN_ID_SIZE = 41 };
 
-/* How a primary's writes were blocked (fence.h), from the least to the most durable way. */
+/* How a primary's writes were blocked (fence.c), from the least to the most durable way. */
 enum fence { FENCE_NONE, FENCE_BY_PAUSE, FENCE_BY_SETTING, FENCE_BY_SAVED_SETTING, FENCE_BY_LINK };
 
 /* A primary. A source without cluster mode has one. */
@@ -32,8 +34,8 @@ struct source {
     struct migration *migration;
     bool is_cluster;        /* a Redis Cluster */
     bool is_kvapp;          /* another kvapp cluster, which counts as one primary */
-    bool is_paired;         /* The cluster has a shard for each primary: pairs.h */
-    bool moves_etcd;        /* The cut-over includes the etcd keyspace of that cluster: site.h */
+    bool is_paired;         /* The cluster has a shard for each primary: pairs.c */
+    bool moves_etcd;        /* The cut-over includes the etcd keyspace of that cluster: site.c */
     bool uses_scan;         /* --scan */
     uint64_t major_version; /* of Redis, or the one that the source claims to be */
     uint64_t minor_version;
@@ -44,7 +46,7 @@ struct source {
     size_t cut_over_count; /* of the shards that are cut over */
 
     /* What the steps of a cut-over or a rollback have found: */
-    bool has_way_back;      /* Nothing is known to prevent a rollback: one_way.h */
+    bool has_way_back;      /* Nothing is known to prevent a rollback: one_way.c */
     bool has_all_writes;    /* A forced rollback loses nothing. */
     bool lacks_users;       /* It was reopened while the cluster was down. */
     bool hides_events;      /* Its notify-keyspace-events cannot be read. */
@@ -163,9 +165,6 @@ bool source_find_new_users(struct source *source, bool *ret_has_changed);
 bool source_compare_settings(struct source *source);
 bool source_copy_settings(struct source *source);
 
-/* subscribers.c: for the end of a cut-over. */
-void source_disconnect_subscribers(struct source *source);
-
 /* functions.c: adds the libraries that differ. */
 bool source_compare_functions(struct source *source, struct losses *losses);
 
@@ -199,6 +198,7 @@ bool source_check_no_cycle(struct source *source);
 /* ---- loss_watch.c ---- */
 
 struct loss_watch;
+struct site_follower;
 
 /* Returns NULL after printing why. */
 struct loss_watch *loss_watch_start(const struct source *source);
@@ -214,5 +214,162 @@ bool missed_keys_check_types(struct source *source);
 /* After the source is fenced and drained. Its clients are waiting, so this compares the numbers of
  * keys, and scans both sides only if those differ. */
 bool missed_keys_check_rest(struct source *source);
+
+/* ---- fence.c ---- */
+
+/* Sets shard->fence. Also fences the replicas, in case one is promoted. */
+bool fence_raise(struct source *source, struct shard *shard);
+
+/* For FAILOVER, which pauses writes itself. Fences only the replicas and the primary's
+ * configuration file, in case the primary restarts before it has saved its new role. */
+bool fence_raise_for_restart(struct source *source, struct shard *shard);
+
+/* Checks that the fence is still in place, and that the primary has not restarted or failed
+ * over. */
+bool fence_prove(struct shard *shard);
+
+/* Whether an earlier command has left a fence in place. Cannot detect a CLIENT PAUSE. */
+bool fence_is_raised(const struct source *source, struct shard *shard);
+
+/* Lifts shard->fence, and any persistent fence that a cut-over has left. */
+bool fence_lift(struct source *source, struct shard *shard);
+
+/* Lifts the fence of a former primary that is now a read-only replica. Its replicas stay fenced.
+ * Prints nothing. */
+void fence_lift_at_replica(struct shard *shard);
+
+/* As fence_lift, but also ends a pause or a FAILOVER, and promotes a replica. */
+bool fence_lift_all(struct source *source, struct shard *shard);
+
+/* Makes the source's settings and role survive its restart. Returns false, silently, if the source
+ * has no writable configuration file, or forbids CONFIG. */
+bool fence_persist(struct channel *server);
+
+/* Call the first function before the source becomes a replica, and the second one afterwards. They
+ * ensure that it refuses writes in that role. */
+bool fence_prepare_replica(struct shard *shard);
+bool fence_check_replica(struct shard *shard);
+
+/* Finds the keyspaces of a kvapp source that a cut-over has fenced: bits of followed_keyspace. */
+bool fence_find_keyspaces(struct shard *shard, unsigned *ret_keyspaces);
+
+/* Fences a kvapp source that the cluster has taken over from, unless it follows a source already.
+ * The channel must be open. */
+bool fence_old_site(const struct source *source, struct shard *shard);
+
+/* Makes a fenced kvapp source continue above this revision when it is reopened. */
+bool fence_skip_revisions(struct shard *shard, uint64_t revision);
+
+/* ---- loss_review.c ---- */
+
+/* Stores --skip with all links. `resets`: see loss_list_accept. */
+bool source_accept_losses(struct source *source, bool resets);
+
+/* Opens the list of the first link, which has the losses that concern no single key. */
+bool source_open_losses(struct source *source, struct loss_list *list);
+
+/* Stores the list unless `is_complete` is false, and frees it. Returns whether it was stored. */
+bool source_close_losses(struct source *source, struct loss_list *list, unsigned kinds,
+                         bool is_complete);
+
+/* Updates the losses of indexes, libraries and a site's etcd keyspace. */
+bool source_compare_definitions(struct source *source);
+
+/* Prints the losses of all links and source->unstored, and empties the latter. */
+bool source_report_losses(struct source *source, size_t *ret_unaccepted_count);
+
+/* For a cut-over: copies the users, and fails if there is a loss that nobody has accepted. */
+bool source_require_whole(struct source *source);
+
+/* The same after the source was fenced and drained. Only repeats the quick comparisons. */
+bool source_require_still_whole(struct source *source);
+
+/* ---- one_way.c ---- */
+
+enum way_back {
+    WAY_BACK_OPEN,
+    WAY_BACK_DOUBTFUL,    /* The source may be unable to connect to the cluster. */
+    WAY_BACK_NO_ROLLBACK, /* It may become a replica, but a rollback may fail. */
+    WAY_BACK_NO_LOGIN,    /* The source cannot log in to the cluster. */
+    WAY_BACK_NONE,        /* The source must not become a replica of the cluster. */
+};
+
+/* Prints the reason on failure. */
+bool source_find_way_back(struct source *source, bool uses_scan, enum way_back *ret_way);
+
+/* ---- pairs.c ---- */
+
+/* Refuses any source but a Redis Cluster. */
+bool pairs_check_source(const struct source *source);
+
+/* Connects to all shards, checks the slots, and sets source->is_paired. */
+bool pairs_open(struct source *source);
+
+/* Checks that each primary has the slots of its shard, and that none is moving. */
+bool pairs_check_slots(struct source *source);
+
+/* Checks that no slot of the map has moved since pairs_open. */
+bool pairs_check_unmoved(const struct source *source, const struct slot_map *map);
+
+/* ---- following ---- */
+
+/*
+ * Follows the primaries of a Redis Cluster into the shards of a sharded cluster (pairs.c). No two
+ * links share a keyspace, so a full sync, a failover or an outage affects only its own pair. Each
+ * follower has a thread. The calling thread watches the source's slots: it tells a follower of a
+ * new primary, and stops all if a slot moves.
+ */
+
+/* The links must exist, except those that are cut over. Returns LINK_REMOVED only if all are
+ * gone. */
+enum link_end pair_followers_run(struct source *source);
+
+/* ---- site.c ---- */
+
+/* Whether the source uses its etcd keyspace, given the text of INFO etcd. */
+bool site_uses_etcd(struct slice info);
+
+/* Starts following in background threads. The etcd keyspace is followed once the source uses it. */
+bool site_follow(struct source *source, struct site_follower **ret_follower);
+
+/* Ends those threads, and returns false if one had failed. Takes NULL. */
+bool site_stop_following(struct site_follower *follower);
+
+/* For --check and --verify. */
+bool site_check(struct source *source);
+bool site_verify(struct source *source);
+
+/* Waits for the follower, and sets source->moves_etcd. A cut-over calls it before the fence. */
+bool site_await(struct source *source);
+
+/* Once the source is fenced, waits again, and copies its revision, leases and etcd users. */
+bool site_drain(struct source *source);
+
+/* If the cluster has taken over from this source and has not fenced it yet, waits until the source
+ * responds, and fences it. The source need not be open. */
+bool site_fence_after_takeover(struct source *source, bool *ret_has_taken_over);
+
+/* For a forced rollback: names the etcd users that differ, since it does not copy them. */
+void site_report_etcd_users(struct source *source);
+
+/* Adds the source's etcd keyspace if it is not copied. Prints why it fails. */
+bool site_find_losses(struct source *source, struct losses *losses);
+
+/* ---- source_modules.c ---- */
+
+bool shard_find_module(struct shard *shard, const struct value_kind *kind, bool *ret_exists);
+
+/* Whether JSON.DEL keeps a document whose last child it removes, as in Valkey and RedisJSON 2. */
+bool shard_keeps_empty_documents(struct shard *shard, bool *ret_keeps);
+
+/* For --check and --cut-over: names the modules that applications must not start to use. */
+bool source_note_missing_modules(struct source *source);
+
+/* For a rollback: prints a line, which begins with `severity`, for each type of the cluster's keys
+ * whose module the source lacks. */
+bool source_find_needed_modules(struct source *source, const char *severity, bool *ret_has_all);
+
+/* Tells the cluster which writes the source can execute once it is a replica. */
+bool source_declare_abilities(struct source *source);
 
 #endif

@@ -1,4 +1,8 @@
-#include "tools/migrate/from_redis/source_modules.h"
+/*
+ * After a cut-over, the source needs the modules for the cluster's keys, or it cannot replicate
+ * them. These functions print why they fail.
+ */
+#include "tools/migrate/from_redis/source.h"
 
 #include "base/number.h"
 #include "types/dump/needs.h"

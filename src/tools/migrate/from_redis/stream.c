@@ -10,7 +10,7 @@
 #include "store/commands/call.h"
 #include "store/encoding/command_row.h"
 #include "store/values/value_kind.h"
-#include "tools/migrate/from_redis/index_copy.h"
+#include "tools/migrate/from_redis/indexes.h"
 #include "types/dump/index_record.h"
 
 enum { MODULE_WORK = 1 }; /* Most commands are cheap, but a JSON path may match a whole document. */

@@ -16,6 +16,7 @@
 
 #include "tools/migrate/from_redis/acl.h"
 #include "tools/migrate/migrate.h"
+#include "tools/migrate/target.h"
 
 #define BASELINE ""       /* instead of the name of a link */
 #define BEING_CREATED "?" /* instead of the digest in the cluster, until the copy is complete */
@@ -70,5 +71,20 @@ bool baseline_note_rollback(struct migration *migration);
 
 /* For a new link: removes the baseline. After a rollback, the link gets the copied users. */
 bool baseline_hand_to_link(struct migration *migration, const char *link);
+
+/* ---- user_rules.c ---- */
+
+/* A rule about a command or category that kvapp lacks has no effect there, so it is left out. */
+struct adapted_rules {
+    struct buf kept;
+    struct buf denials;  /* such rules that only deny, outside of selectors; each after a space */
+    struct buf dropped;  /* the other such rules, likewise */
+    struct buf refusals; /* why the cluster refuses even the kept rules, each reason after "; " */
+};
+
+/* Fills a zeroed struct, which the caller must free. Leaves errors in the target's channel. */
+bool user_rules_adapt(struct target *target, const char *name, struct slice rules,
+                      struct adapted_rules *adapted);
+void adapted_rules_done(struct adapted_rules *adapted);
 
 #endif

@@ -1,4 +1,5 @@
-#include "tools/migrate/from_redis/user_rules.h"
+/* Finds out which of a source's ACL rules the cluster accepts. It changes no user. */
+#include "tools/migrate/from_redis/user_records.h"
 
 #include "store/users/user.h"
 #include "tools/migrate/from_redis/acl.h"

@@ -11,9 +11,7 @@
 #include "tools/migrate/from_redis/source.h"
 
 #include "base/hash.h"
-#include "tools/migrate/from_redis/loss_review.h"
 #include "tools/migrate/from_redis/user_records.h"
-#include "tools/migrate/from_redis/user_rules.h"
 
 enum copy_mode {
     COPY_WATCHES,  /* It only finds the losses. */

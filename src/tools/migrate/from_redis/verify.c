@@ -8,9 +8,7 @@
 #include "base/memory.h"
 #include "tools/import_export/fingerprint.h"
 #include "tools/migrate/from_redis/dumps.h"
-#include "tools/migrate/from_redis/loss_review.h"
 #include "tools/migrate/from_redis/scan.h"
-#include "tools/migrate/from_redis/site.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
