@@ -13,11 +13,9 @@
 #include "store/records/archives.h"
 #include "tools/archive/archiver.h"
 #include "tools/archive/catalog.h"
-#include "tools/archive/checks.h"
-#include "tools/archive/ranges.h"
 #include "tools/backup/job.h"
-#include "tools/backup/notes.h"
 #include "tools/backup/publisher.h"
+#include "tools/backup/schedule.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -118,7 +116,7 @@ static bool delete_objects(const struct archive *archive, struct backup_place *p
 }
 
 /* The first objects of a shard's chain may continue the log from before a split, whose bases are in
- * another place (tools/history/joined_history.h). They stay for as long as those bases would. */
+ * another place (tools/history/joined_history.c). They stay for as long as those bases would. */
 static bool may_continue_split(const struct archive *archive, const struct archive_chain *chain)
 {
     const uint64_t age_ms = minus(chain->tail.complete_ms, chain->tail.began_ms);

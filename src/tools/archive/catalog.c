@@ -3,8 +3,6 @@
 #include "base/amounts.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "tools/archive/checks.h"
-#include "tools/archive/ranges.h"
 #include "tools/backup/rotation.h"
 
 #include <stdlib.h>

@@ -99,4 +99,52 @@ size_t archive_chain_find(const struct archive_chain *chain, uint64_t index);
 
 void archive_header_origin(const struct archive_header *header, struct backup_origin *ret_origin);
 
+/* ---- checks.c: log objects ---- */
+
+/* Reads only the header. */
+enum object_result check_header(struct catalog_object *object, struct backup_place *place,
+                                struct archive_header *ret_header);
+
+/* Records the result of object_input_open. */
+void check_opened(struct catalog_object *object, const struct backup_place *place,
+                  enum object_result result, const struct object_input *input);
+
+/* Reads an open object and visits its entries, starting at index `from` and stopping at the first
+ * damage. `visitor` may be NULL. Returns false if the visitor stopped early. */
+bool check_entries(struct catalog_object *object, struct backup_place *place,
+                   struct object_input *input, uint64_t from, struct history_visitor *visitor);
+
+/* Reads every byte, and replaces all earlier findings. */
+bool check_object(struct catalog_object *object, struct backup_place *place);
+
+/* ---- checks.c: backups ---- */
+
+/* Reads only the beginning. */
+bool check_facts(struct catalog_backup *backup, struct backup_place *place);
+
+/* Reads every byte of a backup with facts, and replaces all earlier findings. `use` reads the file
+ * at a path, and returns false with a message that begins with the path; if `use` is NULL,
+ * backup_verify is called. */
+typedef bool (*backup_use_fn)(void *context, const char *path, char *error, size_t error_size);
+bool check_backup(struct catalog_backup *backup, struct backup_place *place, backup_use_fn use,
+                  void *context);
+
+/* ---- ranges.c ---- */
+
+/* Decides what an archive can restore, from what its catalog knows about the files. Pure. */
+
+/* Sets the catalog's ranges, bases and problems. `place` is the name for messages. */
+void ranges_find(struct catalog *catalog, const char *place);
+
+/* Returns the range that a chain's log would give a base at this point. */
+struct history_range ranges_follow_log(const struct archive_chain *chain,
+                                       struct history_point base);
+
+/* Whether checksums show that the object at `position` does not continue the previous object,
+ * although their indexes are consecutive. */
+bool ranges_is_foreign(const struct archive_chain *chain, size_t position);
+
+/* Whether the catalog would report damage to this backup as a problem. */
+bool ranges_cover_backup(const struct catalog *catalog, const struct catalog_backup *backup);
+
 #endif

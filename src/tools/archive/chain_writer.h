@@ -9,7 +9,7 @@
  * server or the place has failed.
  *
  * After a split, the chain continues under the same id in the place of each shard that has no
- * object of it yet. The shard's note says where (tools/history/joined_history.h).
+ * object of it yet. The shard's note says where (tools/history/joined_history.c).
  */
 #ifndef TOOLS_ARCHIVE_CHAIN_WRITER_H
 #define TOOLS_ARCHIVE_CHAIN_WRITER_H

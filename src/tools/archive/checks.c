@@ -1,4 +1,9 @@
-#include "tools/archive/checks.h"
+/*
+ * Verifies the files of an archive, and records the results in their catalog entries. A damaged
+ * file does not make a call fail. If the place cannot be accessed, calls return false or
+ * OBJECT_FAILED, with a message in place->error.
+ */
+#include "tools/archive/catalog.h"
 
 #include "base/amounts.h"
 #include "base/memory.h"

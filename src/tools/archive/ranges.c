@@ -6,7 +6,7 @@
  *     log       ──────────────────  ✗  ──────────── ✗ ✗ ✗ ✗ ────
  *     ranges    ├────────────────┤      ├─────────┤     ┼
  */
-#include "tools/archive/ranges.h"
+#include "tools/archive/catalog.h"
 
 #include "base/amounts.h"
 

@@ -1,4 +1,5 @@
-#include "tools/backup/all_shards.h"
+/* `kvapp client backup` for a sharded cluster: writes sets (set.h). */
+#include "tools/backup/schedule.h"
 
 #include "base/amounts.h"
 #include "base/memory.h"

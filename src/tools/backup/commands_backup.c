@@ -4,9 +4,8 @@
 #include "base/amounts.h"
 #include "config/program/clock.h"
 #include "config/program/interrupt.h"
-#include "tools/backup/all_shards.h"
 #include "tools/backup/job.h"
-#include "tools/backup/notes.h"
+#include "tools/backup/schedule.h"
 #include "tools/backup/set.h"
 
 #include <stdlib.h>

@@ -3,7 +3,7 @@
 #define TOOLS_BACKUP_JOB_H
 
 #include "config/program/destination.h"
-#include "tools/backup/notes.h"
+#include "tools/backup/schedule.h"
 #include "tools/common/shard_facts.h"
 #include "tools/shell/commands.h"
 

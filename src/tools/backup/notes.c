@@ -1,10 +1,10 @@
 /*
- * Reasons for the design that notes.h describes:
+ * Reasons for the design that schedule.h describes:
  *
  * The cluster records what each job keeps, because a file would need more permissions in a bucket,
  * and space on a full volume. These claims expire, because a job may be killed or reconfigured.
  */
-#include "tools/backup/notes.h"
+#include "tools/backup/schedule.h"
 
 #include "base/amounts.h"
 #include "base/memory.h"

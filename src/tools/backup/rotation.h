@@ -8,7 +8,7 @@
  * compared with the next newer one of the cluster, so all members may be replaced over time.
  *
  * Several jobs may share a place. Each job then applies the largest retention that any of them has
- * claimed (notes.h), and only an archiver deletes backups that the archived log has reached.
+ * claimed (schedule.h), and only an archiver deletes backups that the archived log has reached.
  *
  * In a set (set.h), the files that the newest manifests list are never deleted. The backups from
  * before the first split count as the oldest sets, and the rotation of shard 0 deletes them.

@@ -12,7 +12,6 @@
 #include "base/number.h"
 #include "config/program/clock.h"
 #include "tools/backup/job.h"
-#include "tools/backup/notes.h"
 #include "tools/backup/publisher.h"
 
 #include <stdlib.h>

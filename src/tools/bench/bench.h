@@ -35,9 +35,6 @@ struct bench_result {
     uint64_t log_entries;
 };
 
-void bench_report(struct output *output, const struct bench_plan *plan,
-                  const struct bench_result *result);
-
 /* ---- keys and values ---- */
 
 /*

@@ -11,7 +11,6 @@
 #include "store/large_values/uploads.h"
 #include "store/slots/records.h"
 #include "tools/data_reader/inspection.h"
-#include "tools/data_reader/named_parts.h"
 
 #include <ctype.h>
 #include <stdlib.h>

@@ -91,4 +91,13 @@ bool logged_write_matches(const struct logged_write *write, const struct write_f
 /* Whether the filter's command matches an etcd put (`is_put`) or delete. */
 bool write_filter_takes_etcd(const struct write_filter *filter, bool is_put, bool is_in_txn);
 
+/* ---- named_parts.c ---- */
+
+enum { SEARCHED_SEGMENTS_MAX = 63 }; /* of filter->path */
+
+/* Whether the command names the filter's field, or a path at or below the filter's path, in a key
+ * that the filter selects. There is no document to look at, so a wildcard or a filter expression
+ * matches every name and index. */
+bool named_parts_match(const struct command *command, const struct write_filter *filter);
+
 #endif

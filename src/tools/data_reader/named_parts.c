@@ -1,4 +1,10 @@
-#include "tools/data_reader/named_parts.h"
+/*
+ * Finds the hash fields and JSON paths that a write names. They are the arguments that the syntax
+ * in the command's row calls "field" and "path", so a new command needs no code here.
+ *
+ * A write of a whole key, such as DEL, names no part. Neither does the JSON text of an argument.
+ */
+#include "tools/data_reader/logged_writes.h"
 
 #include "base/number.h"
 #include "redis/state/syntax.h"

@@ -8,7 +8,7 @@
 #include "store/users/user.h"
 #include "tools/common/exit_status.h"
 #include "tools/common/terminal.h"
-#include "tools/data_reader/named_parts.h"
+#include "tools/data_reader/logged_writes.h"
 #include "types/json/path.h"
 
 #include <inttypes.h>

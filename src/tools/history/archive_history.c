@@ -10,8 +10,6 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "tools/archive/catalog.h"
-#include "tools/archive/checks.h"
-#include "tools/archive/ranges.h"
 #include "tools/common/terminal.h"
 #include "tools/history/history_place.h"
 

@@ -45,4 +45,11 @@ bool archive_history_goes_beyond(struct history *history, uint64_t cluster_id,
 
 const struct catalog *archive_history_catalog(struct history *history);
 
+/* ---- joined_history.c ---- */
+
+/* As archive_history_open. If the word names the place of a shard, the result also has what the
+ * set's other places know of the time before that shard's split. */
+struct history *joined_history_open(const char *word, enum archive_check check, char *error,
+                                    size_t error_size);
+
 #endif

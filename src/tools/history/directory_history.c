@@ -1,10 +1,14 @@
-#include "tools/history/directory_history.h"
+/*
+ * The history in a data directory: its snapshots, or the empty state before entry 1, and its log. A
+ * server may be running there. Nothing is locked or written, and data that the server removes or
+ * recycles during the read fails its checksum and is reported as a gap.
+ */
+#include "tools/history/history_place.h"
 
 #include "base/amounts.h"
 #include "base/memory.h"
 #include "store/kv/kv.h"
 #include "tools/data_reader/inspection.h"
-#include "tools/history/history_place.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -9,8 +9,7 @@
 #include "tools/common/storage_blocking.h"
 #include "tools/common/time_text.h"
 #include "tools/data_reader/inspection.h"
-#include "tools/history/directory_history.h"
-#include "tools/history/joined_history.h"
+#include "tools/history/archive_history.h"
 
 #include <ctype.h>
 #include <errno.h>

@@ -1,10 +1,21 @@
-#include "tools/history/joined_history.h"
+/*
+ * The history of a shard begins with that of the cluster which it was split from. An archive stores
+ * each entry once, so this joins the places of a set (tools/backup/set.h):
+ *
+ *     PLACE           base ───── FREEZE ──┤               until the archiver notices the split
+ *     PLACE/shard-0                 │     ├──── base ───►
+ *     PLACE/shard-1                 └─────────── base ───►
+ *
+ * All parts belong to one chain. The *seam* is the entry after which a place continues it. The
+ * digests in the later part prove that the parts belong together.
+ */
+#include "tools/history/archive_history.h"
 
 #include "base/amounts.h"
 #include "base/memory.h"
 #include "store/encoding/command.h"
 #include "store/slots/records.h"
-#include "tools/archive/ranges.h"
+#include "tools/archive/catalog.h"
 #include "tools/backup/set.h"
 
 #include <stdio.h>

@@ -1,8 +1,11 @@
-#include "tools/history/shard_places.h"
+/*
+ * Finds the history of each shard in a place: the archives of a set (tools/backup/set.h), or the
+ * subdirectories shard-N of any other directory, which may also be data directories.
+ */
+#include "tools/history/history_place.h"
 
 #include "base/fixed_text.h"
 #include "tools/data_reader/inspection.h"
-#include "tools/history/history_place.h"
 
 #include <stdlib.h>
 

@@ -19,7 +19,6 @@
 #include "tools/common/exit_status.h"
 #include "tools/common/terminal.h"
 #include "tools/common/unnamed_cluster.h"
-#include "tools/import_export/import_definitions.h"
 #include "tools/import_export/import_keys.h"
 #include "tools/import_export/import_lz4.h"
 #include "tools/import_export/report_losses.h"

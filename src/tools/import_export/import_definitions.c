@@ -1,4 +1,5 @@
-#include "tools/import_export/import_definitions.h"
+/* Creates the function libraries, search indexes, aliases and synonyms of a file. */
+#include "tools/import_export/import_keys.h"
 
 #include "store/encoding/reply_value.h"
 

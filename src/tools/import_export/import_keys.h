@@ -12,6 +12,7 @@
 
 #include "client/client.h"
 #include "store/encoding/losses.h"
+#include "tools/indexes/index_commands.h"
 #include "types/dump/load.h"
 #include "types/rdb/file.h"
 
@@ -142,5 +143,15 @@ enum import_result import_in_each_shard(struct import_keys *keys,
                                         enum import_result (*step)(struct import_keys *keys,
                                                                    const void *context),
                                         const void *context);
+
+/* ---- import_definitions.c ---- */
+
+/* Loads a library, as library_load has returned it, into every shard. An existing library is
+ * replaced only with keys->replaces. Otherwise it is added to keys->losses if it differs. After
+ * IMPORT_REFUSED, keys->refusal says why. */
+enum import_result import_function(struct import_keys *keys, struct slice library);
+
+/* The same for one command of the file's list of indexes. */
+enum import_result import_index(struct import_keys *keys, const struct index_command *command);
 
 #endif

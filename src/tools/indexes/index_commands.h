@@ -52,16 +52,16 @@ bool index_list_add_rdb(struct buf *list, unsigned version, struct slice fields,
  * synonyms, TEMPORARY, PHONETIC, EF_RUNTIME and EPSILON. */
 void index_list_add_info(struct buf *list, struct slice name, struct response info);
 
-/* synonym_commands.c: `pairs` are sized words that alternate between a group and a term. */
+/* `pairs` are sized words that alternate between a group and a term. */
 void index_list_add_synonyms(struct buf *list, struct slice index, struct slice pairs);
 
-/* synonym_commands.c: adds the synonyms in a reply to FT.SYNDUMP in RESP2, if it has any. */
+/* Adds the synonyms in a reply to FT.SYNDUMP in RESP2, if it has any. */
 void index_list_add_dump(struct buf *list, struct slice index, struct response dump);
 
-/* synonym_commands.c: adds a reply to KV.INDEXES, in which each group has its own command. */
+/* Adds a reply to KV.INDEXES, in which each group has its own command. */
 void index_list_add_requests(struct buf *list, struct response requests);
 
-/* synonym_commands.c: adds a command in a form that Redis accepts, which can only add synonyms. */
+/* Adds a command in a form that Redis accepts, which can only add synonyms. */
 void index_list_add_portable(struct buf *list, const struct index_command *command);
 
 static inline void index_put_word(struct buf *words, const char *word)
@@ -96,7 +96,7 @@ bool index_command_is_supported(const struct index_command *command, struct sear
 /* compare.c: whether two commands of one kind agree in all that FT.INFO and FT.SYNDUMP show. */
 bool index_commands_agree(const struct index_command *first, const struct index_command *second);
 
-/* synonym_commands.c: the same for two FT._SYNREPLACE. */
+/* The same for two FT._SYNREPLACE. */
 bool index_synonyms_agree(const struct index_command *first, const struct index_command *second);
 
 #endif

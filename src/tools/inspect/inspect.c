@@ -2,8 +2,7 @@
 #include "tools/inspect/inspect.h"
 
 #include "tools/common/time_text.h"
-#include "tools/history/directory_history.h"
-#include "tools/history/shard_places.h"
+#include "tools/history/history_place.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -2,8 +2,7 @@
  * `kvapp inspect` and `kvapp verify`.
  *
  *     inspect.c           prints an inspection as text; inspect_json.c: as JSON
- *     inspect_history.c   restorable ranges and searches, also for archives
- *     suggestion.c        the undo and rewind commands that follow a search
+ *     inspect_history.c   restorable ranges, searches, and the commands that follow one
  *     inspect_shards.c    repeats the inspection for each shard
  *     verify.c            prints the findings, also those of an archive or of several shards
  */

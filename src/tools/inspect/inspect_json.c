@@ -12,7 +12,7 @@
 #include "store/commands/call.h"
 #include "store/commands/check.h"
 #include "store/encoding/command_iterator.h"
-#include "tools/history/directory_history.h"
+#include "tools/history/history_place.h"
 #include "tools/shell/output.h"
 #include "wire/peer_frames/membership.h"
 

@@ -11,7 +11,6 @@
 #include "tools/common/terminal.h"
 #include "tools/data_reader/write_search.h"
 #include "tools/history/history_place.h"
-#include "tools/history/shard_places.h"
 #include "tools/shell/output.h"
 
 #include <inttypes.h>

@@ -10,9 +10,8 @@
 #include "tools/common/shard_facts.h"
 #include "tools/common/storage_blocking.h"
 #include "tools/history/archive_history.h"
-#include "tools/history/directory_history.h"
+#include "tools/history/history_place.h"
 #include "tools/history/log_replay.h"
-#include "tools/history/shard_places.h"
 #include "tools/inspect/inspect.h"
 
 #include <inttypes.h>

@@ -2,10 +2,9 @@
  * Writes the files that describe the command line: manual pages, completion and the example of a
  * configuration file. The build runs this program with the names of the files.
  */
+#include "tools/manual/manual.h"
 #include "config/config_example.h"
 #include "config/options.h"
-#include "tools/manual/completion.h"
-#include "tools/manual/pages.h"
 
 #include <libgen.h>
 #include <stdlib.h>

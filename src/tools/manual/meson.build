@@ -9,7 +9,7 @@ endforeach
 man_dirs = []
 manual = executable(
     'manual',
-    'completion.c', 'completion_zsh_fish.c', 'manual.c', 'pages.c',
+    'completion.c', 'manual.c', 'pages.c',
     include_directories: inc,
     implicit_include_directories: false,
     dependencies: [base, config, tools],

@@ -1,4 +1,5 @@
-#include "tools/manual/pages.h"
+/* The manual pages of kvapp. */
+#include "tools/manual/manual.h"
 
 #include "base/version.h"
 #include "config/config_file.h"

@@ -18,7 +18,7 @@
 #include "tools/common/shard_facts.h"
 #include "tools/common/storage_blocking.h"
 #include "tools/common/terminal.h"
-#include "tools/history/directory_history.h"
+#include "tools/history/history_place.h"
 #include "tools/history/log_replay.h"
 #include "tools/recovery/data_dir_replace.h"
 #include "tools/recovery/recover_candidates.h"

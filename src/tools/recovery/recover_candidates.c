@@ -1,7 +1,7 @@
 #include "tools/recovery/recover_candidates.h"
 
 #include "base/amounts.h"
-#include "tools/history/directory_history.h"
+#include "tools/history/history_place.h"
 #include "wire/peer_frames/membership.h"
 
 #include <inttypes.h>

@@ -19,7 +19,6 @@
 #include "tools/common/time_text.h"
 #include "tools/history/history_place.h"
 #include "tools/history/log_replay.h"
-#include "tools/history/shard_places.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -1,4 +1,10 @@
-#include "tools/undo/guess.h"
+/*
+ * Guesses the mistake when the operator has given only a restore point. A revision is usually the
+ * one just before the mistake, so the guess is the first entry that changes a key that existed at
+ * that revision. A time is only an estimate, and ordinary writes may follow it, so the largest mass
+ * deletion is preferred.
+ */
+#include "tools/undo/undo_replay.h"
 
 #include "base/fixed_text.h"
 #include "etcd/state/calls.h"

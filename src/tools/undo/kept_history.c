@@ -1,4 +1,10 @@
-#include "tools/undo/kept_history.h"
+/*
+ * Undo's own writes can make a server compact its log, which may hold the only copy of the old
+ * values. Undo therefore first copies the snapshots and the log into the subdirectory
+ * undo-REVISION, which servers ignore. A later run uses that copy if the server's history no longer
+ * reaches back to the mistake.
+ */
+#include "tools/undo/start.h"
 
 #include "base/memory.h"
 #include "config/program/destination.h"

@@ -1,4 +1,13 @@
-#include "tools/undo/repair.h"
+/*
+ * Carries out the plan in rounds, until it has nothing left to write:
+ *
+ *     plan ─► write ─► read the cluster's log ─► plan ─► ...
+ *
+ * A new conflict ends the rounds. Below LEVEL_TOMBSTONES, a conditional write cannot detect that
+ * the application has just deleted something that was already missing. The log shows such a delete,
+ * and the next round corrects the key.
+ */
+#include "tools/undo/writers.h"
 
 #include "base/amounts.h"
 #include "base/number.h"

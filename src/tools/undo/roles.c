@@ -1,4 +1,5 @@
-#include "tools/undo/roles.h"
+/* Decides for the tracker whether a write is part of the mistake, a later write, or undo's own. */
+#include "tools/undo/tracker.h"
 
 #include "base/fixed_text.h"
 #include "store/commands/call.h"

@@ -12,9 +12,9 @@
 #include "tools/common/time_text.h"
 #include "tools/history/history.h"
 #include "tools/history/history_place.h"
-#include "tools/undo/kept_history.h"
-#include "tools/undo/repair.h"
 #include "tools/undo/report.h"
+#include "tools/undo/start.h"
+#include "tools/undo/writers.h"
 
 #include <errno.h>
 #include <inttypes.h>

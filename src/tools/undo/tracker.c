@@ -12,7 +12,6 @@
 #include "tools/undo/etcd_operations.h"
 #include "tools/undo/merge.h"
 #include "tools/undo/patch.h"
-#include "tools/undo/roles.h"
 #include "tools/undo/selection.h"
 
 #include <ctype.h>

@@ -84,4 +84,12 @@ void tracker_skip(struct tracker *tracker, const struct map *before, const struc
 bool tracker_is_restored(const struct tracker *tracker, const struct item *intended,
                          const struct item *present, uint64_t time_ms);
 
+/* ---- roles.c ---- */
+
+/* Returns the role of all writes of the entry, or ROLE_NONE if it depends on the write. */
+enum write_role role_of_entry(struct tracker *tracker, const struct entry *entry);
+
+/* Call it once for each write of the current entry, because it counts those of the mistake. */
+enum write_role role_of_write(struct tracker *tracker, const struct command *command);
+
 #endif

@@ -11,7 +11,7 @@
 #include "config/program/clock.h"
 #include "config/program/interrupt.h"
 #include "tools/common/exit_status.h"
-#include "tools/history/shard_places.h"
+#include "tools/history/history_place.h"
 #include "tools/undo/report.h"
 #include "tools/undo/run.h"
 

@@ -7,6 +7,7 @@
 
 #include "kvapp/client.h"
 #include "tools/undo/plan.h"
+#include "tools/undo/undo_replay.h"
 
 #include <stdio.h>
 
@@ -52,5 +53,16 @@ void etcd_writer_free(struct etcd_writer *writer);
 
 /* Asks the cluster for its id as an etcd client. Returns 0 or an error of `client`. */
 int read_etcd_cluster_id(struct kvapp_client *client, uint64_t *ret_id);
+
+/* ---- repair.c ---- */
+
+/* Returns how many bytes undo may add to the data while leaving room for the application.
+ * UINT64_MAX: the cluster does not report its free memory. */
+uint64_t repair_room(struct kvapp_client *client);
+
+/* Returns false if it had to stop early, with the reason in ret_writer->error. In `ret_writer`,
+ * only `error` and `refusal` remain valid. */
+bool repair_run(struct plan *plan, struct undo_replay *replay,
+                const struct kvapp_client_options *options, struct key_writer *ret_writer);
 
 #endif

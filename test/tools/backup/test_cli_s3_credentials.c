@@ -1,6 +1,6 @@
 /* Where the credentials for S3 come from, and when they are renewed. No test opens a connection. */
-#include "tools/backup/s3/credentials.h"
 #include "tools/backup/s3/keys.h"
+#include "tools/backup/s3/request.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

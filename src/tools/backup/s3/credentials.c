@@ -3,12 +3,11 @@
  * from STS or from a program are cached until shortly before they expire. If a renewal fails, the
  * old keys remain in use while they are valid, so a short outage of their source goes unnoticed.
  */
-#include "tools/backup/s3/credentials.h"
+#include "tools/backup/s3/request.h"
 
 #include "base/memory.h"
 #include "io/tls.h"
 #include "tools/backup/s3/config_file.h"
-#include "tools/backup/s3/failure.h"
 
 #include <pthread.h>
 #include <stdio.h>

@@ -9,7 +9,6 @@
 #include "tools/backup/s3/request.h"
 
 #include "base/version.h"
-#include "tools/backup/s3/failure.h"
 #include "tools/connection/channel.h"
 #include "wire/http/http_response.h"
 

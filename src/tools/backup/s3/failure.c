@@ -1,4 +1,5 @@
-#include "tools/backup/s3/failure.h"
+/* Reports a failed S3 request: sets s3->failure, and writes the cause and remedy to s3->error. */
+#include "tools/backup/s3/request.h"
 
 #include "tools/backup/s3/xml.h"
 

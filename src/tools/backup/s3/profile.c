@@ -1,4 +1,9 @@
-#include "tools/backup/s3/profile.h"
+/*
+ * Collects the S3 settings as the AWS CLI does: an environment variable overrides the profile,
+ * wherever the credentials come from. If the files are not valid for the AWS CLI, they are read
+ * again leniently (config_file.h).
+ */
+#include "tools/backup/s3/settings.h"
 
 #include "base/fixed_text.h"
 

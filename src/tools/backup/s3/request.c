@@ -4,8 +4,6 @@
 #include "base/fixed_text.h"
 #include "config/program/clock.h"
 #include "config/program/destination.h"
-#include "tools/backup/s3/credentials.h"
-#include "tools/backup/s3/failure.h"
 #include "tools/backup/s3/xml.h"
 
 #include <errno.h>

@@ -3,6 +3,7 @@
 #ifndef TOOLS_BACKUP_S3_REQUEST_H
 #define TOOLS_BACKUP_S3_REQUEST_H
 
+#include "tools/backup/s3/keys.h"
 #include "tools/backup/s3/s3.h"
 #include "tools/backup/s3/signature.h"
 #include "wire/http/http_response.h"
@@ -73,5 +74,40 @@ bool s3_exchange_checksum(struct s3 *s3, const struct s3_request *request,
 /* Sends the request, and waits. Returns whether a complete response has arrived, with any status.
  */
 bool s3_exchange_run(struct s3 *s3, struct s3_request *request, const struct s3_checksums *sums);
+
+/* ---- credentials.c ---- */
+
+/*
+ * The keys that sign requests. They are cached per process, so all threads and backup rounds share
+ * one run of a credential_process, or one STS session. Rotated files are reloaded, and temporary
+ * keys are renewed.
+ */
+
+/* Creates the credentials handle of one `struct s3`. Does not contact a server or run a program. */
+struct s3_credentials *s3_credentials_new(const struct s3_settings *settings);
+void s3_credentials_free(struct s3_credentials *credentials);
+
+/* Returns the keys for the next request, which are valid until the next call; or NULL, with
+ * s3->failure and s3->error. With `is_brief`, keys are renewed only if they have expired. */
+const struct s3_keys *s3_credentials_get(struct s3 *s3, bool is_brief);
+
+/* Call this when the server has rejected the keys. The next s3_credentials_get fetches new keys,
+ * unless another thread has already done so. */
+void s3_credentials_discard(struct s3 *s3);
+
+/* ---- failure.c ---- */
+
+/* Returns false. */
+bool s3_fail(struct s3 *s3, enum s3_failure failure, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+/* The server has responded with an error. */
+void s3_fail_by_response(struct s3 *s3, struct s3_request *request);
+
+/* The proxy has not opened a tunnel. */
+void s3_fail_by_proxy(struct s3 *s3, const struct http_response *response);
+
+/* The status is a success, but the response is not in S3's format. Returns false. */
+bool s3_fail_as_other_server(struct s3 *s3);
 
 #endif

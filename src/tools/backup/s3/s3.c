@@ -2,8 +2,6 @@
 
 #include "base/memory.h"
 #include "io/tls.h"
-#include "tools/backup/s3/credentials.h"
-#include "tools/backup/s3/failure.h"
 #include "tools/backup/s3/request.h"
 #include "tools/backup/s3/xml.h"
 

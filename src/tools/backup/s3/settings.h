@@ -2,8 +2,38 @@
 #ifndef TOOLS_BACKUP_S3_SETTINGS_H
 #define TOOLS_BACKUP_S3_SETTINGS_H
 
-#include "tools/backup/s3/profile.h"
+#include "tools/backup/s3/identity.h"
 #include "tools/connection/proxy.h"
+
+/* ---- profile.c ---- */
+
+enum s3_setting {
+    S3_REGION,
+    S3_ENDPOINT,
+    S3_STS_ENDPOINT,
+    S3_AUTHORITIES,
+    S3_ADDRESSING_STYLE,
+    S3_ENCRYPTION,
+    S3_KMS_KEY,
+    /* These are set only if they are true. */
+    S3_IGNORES_ENDPOINTS,
+    S3_FIPS,
+    S3_DUALSTACK,
+    S3_STS_DUALSTACK,
+    S3_ACCELERATE,
+    S3_SETTING_COUNT,
+};
+
+/*
+ * Fills `values` with strings, or NULL for what is not set. With `is_reload`, also fails if a file
+ * named by an environment variable is missing, since the file may be in the middle of an update.
+ * After a failure there is nothing to release.
+ */
+bool s3_profile_read(char *values[S3_SETTING_COUNT], struct s3_identity *identity, bool is_reload,
+                     char *error, size_t error_size);
+void s3_profile_done(char *values[S3_SETTING_COUNT], struct s3_identity *identity);
+
+/* ---- settings.c ---- */
 
 struct s3_settings {
     char *values[S3_SETTING_COUNT]; /* NULL: not set. There always is a region. */
