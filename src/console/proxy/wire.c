@@ -96,7 +96,8 @@ struct wire *wire_accept(struct wires *wires, struct io_stream *stream)
     return wire;
 }
 
-struct wire *wire_connect(struct wires *wires, const char *address, const struct io_tls *tls)
+/* Connects to host:port, with TLS unless `tls` is NULL. The wire takes output immediately. */
+static struct wire *wire_connect(struct wires *wires, const char *address, const struct io_tls *tls)
 {
     struct wire *wire = wire_new(wires);
     text_copy(wire->address, sizeof wire->address, slice_of_string(address));

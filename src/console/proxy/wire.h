@@ -40,8 +40,6 @@ struct wire {
 struct wire *wire_accept(struct wires *wires, struct io_stream *stream);
 /* The wire must have been accepted. */
 const struct io_address *wire_peer(const struct wire *wire);
-/* Connects to host:port, with TLS unless `tls` is NULL. The wire takes output immediately. */
-struct wire *wire_connect(struct wires *wires, const char *address, const struct io_tls *tls);
 /* Discards unsent output, and frees the wire in a later turn. Takes NULL. */
 void wire_close(struct wire *wire);
 

@@ -219,7 +219,8 @@ static const struct scene scenes[] = {
     {"five", "Five servers", "What happens if ...? Click a server.", 1, 5, STEPS(free_play)},
 };
 
-const struct scene *scene_at(size_t number)
+/* Returns scene number `number`, or NULL after the last one. */
+static const struct scene *scene_at(size_t number)
 {
     return number < sizeof scenes / sizeof scenes[0] ? &scenes[number] : NULL;
 }

@@ -56,8 +56,6 @@ struct scene {
 };
 
 const struct scene *scene_find(struct slice name);
-/* Returns scene number `number`, or NULL after the last one. */
-const struct scene *scene_at(size_t number);
 
 /* Appends name, title, question and size of all scenes as a JSON array. */
 void scenes_write(struct buf *out);

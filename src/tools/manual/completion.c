@@ -41,7 +41,8 @@ static const char offer_words[] =
     "}\n"
     "complete -F _kvapp kvapp\n";
 
-bool completion_names_file(const char *placeholder)
+/* Whether a placeholder such as FILE stands for a path. */
+static bool completion_names_file(const char *placeholder)
 {
     return strstr(placeholder, "FILE") != NULL || strstr(placeholder, "PATH") != NULL ||
            strstr(placeholder, "DIR") != NULL || strstr(placeholder, "PLACE") != NULL ||
@@ -50,7 +51,8 @@ bool completion_names_file(const char *placeholder)
 
 /* ---- values of options ---- */
 
-void completion_print_choices(FILE *out, const char *choices)
+/* Prints "a|b" as "a b". */
+static void completion_print_choices(FILE *out, const char *choices)
 {
     for (; *choices != '\0'; choices++) {
         (void)fputc(*choices == '|' ? ' ' : *choices, out);

@@ -12,12 +12,6 @@ void completion_bash(FILE *out);
 void completion_zsh(FILE *out);
 void completion_fish(FILE *out);
 
-/* Prints "a|b" as "a b". */
-void completion_print_choices(FILE *out, const char *choices);
-
-/* Whether a placeholder such as FILE stands for a path. */
-bool completion_names_file(const char *placeholder);
-
 /* ---- pages.c ---- */
 
 void page_program(FILE *out);                                         /* kvapp(1) */
