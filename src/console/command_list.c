@@ -7,7 +7,6 @@
 #include "console/command_route.h"
 
 #include "redis/state/resp/resp_client.h"
-#include "wire/http/http_request.h"
 
 static const char malformed[] = "the body must be a JSON array of commands, each an array of "
                                 "percent-encoded words, such as [[\"GET\", \"my%20key\"]]";

@@ -2,7 +2,6 @@
 
 #include "base/amounts.h"
 #include "base/assert.h"
-#include "base/memory.h"
 #include "cluster/founding.h"
 #include "log/layout.h"
 #include "sim/checks/quorums.h"
@@ -14,7 +13,6 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 enum {
     LOOK_US = 1000 * 1000,

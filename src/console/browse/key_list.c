@@ -10,7 +10,6 @@
 #include "base/json.h"
 #include "console/browse/query.h"
 #include "etcd/state/versions.h"
-#include "store/values/collection.h"
 #include "store/values/value_kind.h"
 
 #include <stdio.h>

@@ -12,7 +12,6 @@
 #include "sim/checks/server_checks.h"
 #include "sim/clients/client_kinds.h"
 #include "sim/clients/workload.h"
-#include "sim/cluster.h"
 #include "sim/faults/clocks.h"
 #include "sim/faults/faults.h"
 #include "sim/faults/operator.h"

@@ -2,7 +2,6 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "log/entry.h"
 #include "sim/checks/server_checks.h"
 #include "sim/clients/client_kinds.h"
 #include "sim/clients/workload.h"

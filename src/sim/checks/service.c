@@ -9,8 +9,6 @@
  */
 #include "sim/checks/liveness.h"
 
-#include "base/amounts.h"
-#include "base/memory.h"
 #include "cluster/cluster_clock.h"
 #include "cluster/disk/disk_full.h"
 #include "cluster/interface/health.h"
@@ -20,7 +18,6 @@
 #include "sim/faults/faults.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
 enum {
     UPDATE_US = 20 * 1000,

@@ -3,8 +3,6 @@
 
 #include "base/memory.h"
 
-#include <stdlib.h>
-
 /* Returns the first group from `at` on that the run has, or NULL. */
 static struct client_group *present_from(struct client_group *at)
 {

@@ -1,7 +1,6 @@
 #include "sim/clients/workload.h"
 
 #include "base/assert.h"
-#include "base/memory.h"
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
 #include "sim/clients/client_kinds.h"

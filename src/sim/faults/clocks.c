@@ -1,15 +1,12 @@
 #include "sim/faults/clocks.h"
 
-#include "base/memory.h"
 #include "cluster/cluster_clock.h"
-#include "log/entry.h"
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
 #include "sim/clients/client_kinds.h"
 #include "sim/cluster.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
 enum {
     ROUNDING_US = 2 * 1000,

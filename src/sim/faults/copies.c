@@ -20,8 +20,6 @@
 #include "sim/faults/operator.h"
 #include "sim/internals.h"
 
-#include <stdlib.h>
-
 enum {
     DOWN_US_MAX = 2 * SECOND_US,
     TRIAL_US = 5 * SECOND_US,

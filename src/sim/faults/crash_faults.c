@@ -5,7 +5,6 @@
  */
 #include "sim/faults/faults.h"
 
-#include "base/memory.h"
 #include "cluster/apply/script_results.h"
 #include "cluster/quarantine/voiding.h"
 #include "io/task.h"
@@ -14,7 +13,6 @@
 #include "sim/cluster.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
 enum {
     ON_PERCENT = 25,

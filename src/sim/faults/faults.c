@@ -2,7 +2,6 @@
 
 #include "base/amounts.h"
 #include "base/assert.h"
-#include "base/memory.h"
 #include "cluster/disk/small_disk.h"
 #include "sim/checks/liveness.h"
 #include "sim/checks/quorums.h"
@@ -12,8 +11,6 @@
 #include "sim/cluster.h"
 #include "sim/faults/clocks.h"
 #include "sim/faults/operator.h"
-
-#include <stdlib.h>
 
 enum {
     FIRST_FAULT_US = SECOND_US,

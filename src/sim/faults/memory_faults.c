@@ -10,7 +10,6 @@
  */
 #include "sim/faults/faults.h"
 
-#include "base/memory.h"
 #include "cluster/disk/disk_full.h"
 #include "cluster/memory/eviction.h"
 #include "cluster/snapshots/snapshots.h"
@@ -21,7 +20,6 @@
 #include "store/encoding/command_row.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
 enum {
     ON_PERCENT = 35,

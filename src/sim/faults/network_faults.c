@@ -3,14 +3,11 @@
 #include "sim/faults/faults.h"
 
 #include "base/assert.h"
-#include "base/memory.h"
 #include "sim/archive/archive_client.h"
 #include "sim/clients/tcp_link.h"
 #include "sim/clients/workload.h"
 #include "sim/cluster.h"
 #include "sim/faults/operator.h"
-
-#include <stdlib.h>
 
 enum {
     FIRST_CLIENT = SERVERS_MAX,

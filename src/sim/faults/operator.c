@@ -1,7 +1,6 @@
 #include "sim/faults/operator.h"
 
 #include "base/assert.h"
-#include "base/memory.h"
 #include "client/client.h"
 #include "cluster/members/membership_plan.h"
 #include "raft/membership.h"
@@ -15,7 +14,6 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 enum {
     TIMEOUT_MS_MIN = 1000,

@@ -11,7 +11,6 @@
 #ifndef SIM_FAULTS_OPERATOR_H
 #define SIM_FAULTS_OPERATOR_H
 
-#include "kvapp/raft.h"
 #include "sim/run.h"
 
 /* The operator. The name is plural because clang-format treats `operator` as a C++ keyword. */

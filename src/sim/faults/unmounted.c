@@ -12,14 +12,12 @@
 #include "sim/faults/faults.h"
 
 #include "base/assert.h"
-#include "base/memory.h"
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
 #include "sim/cluster.h"
 #include "sim/faults/operator.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 enum {
     QUIET_US = 6 * SECOND_US, /* After this time, earlier connection attempts have failed. */

@@ -1,12 +1,10 @@
 #include "sim/memory/ceiling.h"
 
 #include "base/amounts.h"
-#include "base/memory.h"
 #include "sim/cluster.h"
 #include "sim/memory/heap.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
 enum {
     USUAL_ROOM = 64 * 1024 * 1024,

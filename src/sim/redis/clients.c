@@ -9,7 +9,6 @@
 #include "base/memory.h"
 #include "sim/checks/liveness.h"
 #include "sim/checks/reference_log.h"
-#include "sim/cluster.h"
 #include "sim/redis/pipeline.h"
 
 #include <stdio.h>

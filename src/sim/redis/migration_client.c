@@ -16,7 +16,6 @@
 #include "sim/cluster.h"
 #include "sim/faults/faults.h"
 #include "sim/redis/replies.h"
-#include "store/commands/call.h"
 #include "store/kv/kv.h"
 #include "store/values/links.h"
 

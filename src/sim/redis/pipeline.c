@@ -4,7 +4,6 @@
 #include "base/memory.h"
 #include "redis/state/resp/resp_write.h"
 #include "sim/checks/reference_log.h"
-#include "sim/redis/replies.h"
 #include "store/encoding/command_iterator.h"
 #include "store/encoding/command_row.h"
 

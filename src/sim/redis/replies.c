@@ -5,7 +5,6 @@
 #include "sim/clients/client_kinds.h"
 #include "sim/cluster.h"
 #include "sim/faults/faults.h"
-#include "store/commands/operations.h"
 #include <stdarg.h>
 
 enum { LINE_MAX_SIZE = 4096 };

@@ -9,7 +9,6 @@
 #include "sim/checks/reference_log.h"
 #include "sim/model/model_parts.h"
 #include "sim/redis/replies.h"
-#include "store/commands/call.h"
 #include "store/encoding/command_row.h"
 
 #include <inttypes.h>

@@ -4,7 +4,6 @@
 #include "base/amounts.h"
 #include "base/number.h"
 #include "sim/redis/replies.h"
-#include "sim/search/shelf.h"
 
 #include <limits.h>
 #include <stdlib.h>

@@ -5,7 +5,6 @@
  */
 #include "sim/shards/run.h"
 
-#include "base/memory.h"
 #include "client/client.h"
 #include "sim/redis/replies.h"
 #include "store/commands/call.h"

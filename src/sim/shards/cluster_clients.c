@@ -5,11 +5,9 @@
 #include "sim/shards/run.h"
 
 #include "base/fixed_text.h"
-#include "base/memory.h"
 #include "sim/redis/replies.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 enum { PIPELINE_MAX = 4, TIMEOUT_US = 2 * SECOND_US, CHANGE_TIMEOUT_US = 12 * SECOND_US };
 

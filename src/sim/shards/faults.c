@@ -5,10 +5,6 @@
  */
 #include "sim/shards/run.h"
 
-#include "base/memory.h"
-
-#include <stdlib.h>
-
 enum {
     SERVERS_MAX = GROUPS_MAX * GROUP_SIZE_MAX,
     INTERVAL_US_MIN = 700 * 1000,

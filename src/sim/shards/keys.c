@@ -9,13 +9,11 @@
 #include "sim/shards/run.h"
 
 #include "base/amounts.h"
-#include "base/memory.h"
 #include "base/number.h"
 #include "store/values/map.h"
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 enum { WRITES_PER_KEY = 40 }; /* Then the clients take new keys, in another slot. */
 

@@ -4,12 +4,10 @@
  */
 #include "sim/shards/run.h"
 
-#include "base/memory.h"
 #include "client/client.h"
 #include "store/commands/call.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 enum { WINDOW = 8, BURST_MAX = 4, PAUSE_US_MAX = 300 * 1000, CHANGE_PERCENT = 5 };
 

@@ -7,13 +7,11 @@
 
 #include "base/amounts.h"
 #include "base/fixed_text.h"
-#include "base/memory.h"
 #include "base/number.h"
 #include "sim/redis/replies.h"
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #define DOCUMENT_SUFFIX "}document"
 

@@ -2,13 +2,10 @@
 #include "sim/shards/run.h"
 
 #include "base/fixed_text.h"
-#include "base/memory.h"
 #include "base/number.h"
 #include "sim/redis/replies.h"
 
 #include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
 
 enum { TIMEOUT_US = 2 * SECOND_US };
 

@@ -5,13 +5,11 @@
  */
 #include "sim/shards/run.h"
 
-#include "base/memory.h"
 #include "sim/redis/replies.h"
 #include "store/values/map.h"
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 enum {
     CHANGES_MAX = 1000,

@@ -2,7 +2,6 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "redis/state/resp/resp_write.h"
 #include "sim/checks/reference_log.h"
 #include "sim/redis/pipeline.h"
 #include "sim/redis/replies.h"

@@ -16,7 +16,6 @@
 #include "base/number.h"
 #include "sim/faults/faults.h"
 #include "sim/redis/replies.h"
-#include "store/encoding/command_iterator.h"
 #include "store/kv/kv.h"
 #include "store/values/map.h"
 #include "store/values/value_kind.h"

@@ -8,7 +8,6 @@
 #include "base/bytes.h"
 #include "sim/run.h"
 #include "sim/viewer/watch.h"
-#include "sim/world/sim.h"
 
 struct messages;
 struct report;

@@ -15,7 +15,6 @@
 #include "tools/archive/catalog.h"
 #include "tools/backup/job.h"
 #include "tools/backup/publisher.h"
-#include "tools/backup/schedule.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -12,7 +12,6 @@
 #include "store/records/backups.h"
 #include "tools/connection/resp_channel.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 #include <sys/utsname.h>
 #include <unistd.h>

@@ -5,8 +5,6 @@
 #include "config/program/interrupt.h"
 
 #include <stdarg.h>
-#include <stdio.h>
-#include <unistd.h>
 
 enum { ANSWER_SIZE = 4096 }; /* fits a terminal's longest line, so no rest is read as a command */
 

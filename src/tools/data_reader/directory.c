@@ -11,14 +11,12 @@
 #include "base/memory.h"
 #include "cluster/quarantine/crash_record.h"
 #include "io/io.h"
-#include "log/data_dir.h"
 #include "log/read_retry.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>

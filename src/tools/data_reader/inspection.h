@@ -19,7 +19,6 @@
 #include "cluster/decisions.h"
 #include "cluster/state_machine/dispute.h"
 #include "cluster/state_machine/replay.h"
-#include "log/batch.h"
 #include "log/data_dir.h"
 #include "log/entry.h"
 

@@ -4,11 +4,9 @@
 #include "base/glob.h"
 #include "base/memory.h"
 #include "etcd/state/calls.h"
-#include "store/commands/call.h"
 #include "store/users/user.h"
 #include "tools/common/exit_status.h"
 #include "tools/common/terminal.h"
-#include "tools/data_reader/logged_writes.h"
 #include "types/json/path.h"
 
 #include <inttypes.h>

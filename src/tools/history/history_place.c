@@ -9,7 +9,6 @@
 #include "tools/common/storage_blocking.h"
 #include "tools/common/time_text.h"
 #include "tools/data_reader/inspection.h"
-#include "tools/history/archive_history.h"
 
 #include <ctype.h>
 #include <errno.h>

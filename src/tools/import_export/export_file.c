@@ -3,7 +3,6 @@
 #include "base/amounts.h"
 #include "config/program/destination.h"
 #include "scripts/state/functions.h"
-#include "types/dump/dump_file.h"
 
 #include <errno.h>
 #include <time.h>

@@ -11,7 +11,6 @@
 
 #include "base/amounts.h"
 #include "base/escape.h"
-#include "config/options.h"
 #include "store/commands/internal_call.h"
 #include "tools/common/terminal.h"
 #include "tools/common/time_text.h"

@@ -15,7 +15,6 @@
 #include "tools/inspect/inspect.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 #include <sys/stat.h>
 
 /* "3 segments, 1979 batches, entries 1 to 4062, 50331648 bytes" */

@@ -4,7 +4,6 @@
  */
 #include "tools/manual/manual.h"
 #include "config/config_example.h"
-#include "config/options.h"
 
 #include <libgen.h>
 #include <stdlib.h>

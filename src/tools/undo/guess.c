@@ -8,7 +8,6 @@
 
 #include "base/fixed_text.h"
 #include "etcd/state/calls.h"
-#include "store/commands/call.h"
 #include "store/slots/records.h"
 
 struct description {

@@ -4,7 +4,6 @@
 #include "base/escape.h"
 #include "etcd/state/versions.h"
 #include "search/state/definitions/catalog.h"
-#include "store/commands/store.h"
 #include "store/values/string_value.h"
 #include "tools/common/terminal.h"
 #include "tools/common/time_text.h"

@@ -6,7 +6,6 @@
 #include "sim/memory/ceiling.h"
 #include "sim/redis/replies.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 

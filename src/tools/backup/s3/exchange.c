@@ -10,7 +10,6 @@
 
 #include "base/version.h"
 #include "tools/connection/channel.h"
-#include "wire/http/http_response.h"
 
 #include <errno.h>
 #include <inttypes.h>

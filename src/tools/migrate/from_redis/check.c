@@ -9,7 +9,6 @@
 #include "store/commands/call.h"
 #include "store/commands/check.h"
 #include "store/kv/kv.h"
-#include "store/values/value_kind.h"
 #include "tools/migrate/from_redis/dumps.h"
 #include "tools/migrate/from_redis/mirror.h"
 #include "tools/migrate/from_redis/scan.h"

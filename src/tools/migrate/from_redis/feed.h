@@ -11,7 +11,6 @@
 #define TOOLS_MIGRATE_FROM_REDIS_FEED_H
 
 #include "tools/common/spool.h"
-#include "tools/connection/resp_channel.h"
 #include "tools/migrate/from_redis/position.h"
 
 /* ---- bloom_defaults.c ---- */

@@ -9,7 +9,6 @@
 
 #include "base/number.h"
 #include "tools/migrate/from_redis/mirror.h"
-#include "tools/migrate/hand_over.h"
 
 #define FENCING_LINK "cut-over"
 #define SETTING "min-replicas-to-write"

@@ -6,10 +6,8 @@
 #include "base/memory.h"
 #include "tools/migrate/from_redis/mirror.h"
 #include "tools/migrate/from_redis/position.h"
-#include "tools/migrate/from_redis/source.h"
 #include "tools/migrate/from_redis/user_records.h"
 
-#include <pthread.h>
 #include <stdlib.h>
 
 /* ---- safety checks ---- */

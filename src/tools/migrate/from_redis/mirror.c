@@ -1,7 +1,6 @@
 #include "tools/migrate/from_redis/mirror.h"
 
 #include "config/program/interrupt.h"
-#include "store/values/value_kind.h"
 #include "tools/migrate/from_redis/dumps.h"
 #include "tools/migrate/from_redis/follower.h"
 #include "tools/migrate/from_redis/indexes.h"

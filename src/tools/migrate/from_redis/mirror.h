@@ -11,7 +11,6 @@
 #define TOOLS_MIGRATE_FROM_REDIS_MIRROR_H
 
 #include "store/values/value_kind.h"
-#include "tools/connection/resp_channel.h"
 #include "tools/migrate/follow.h"
 #include "tools/migrate/from_redis/source.h"
 

@@ -9,7 +9,6 @@
 #include "tools/migrate/from_redis/source.h"
 
 #include "base/amounts.h"
-#include "store/values/value_kind.h"
 #include "tools/migrate/from_redis/scan.h"
 
 #include <inttypes.h>

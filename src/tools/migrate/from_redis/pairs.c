@@ -8,7 +8,6 @@
 
 #include "base/memory.h"
 #include "config/program/interrupt.h"
-#include "tools/migrate/applier.h"
 #include "tools/migrate/from_redis/follower.h"
 
 #include <stdlib.h>

@@ -9,7 +9,6 @@
 
 #include "base/hash.h"
 #include "config/program/interrupt.h"
-#include "tools/migrate/applier.h"
 #include "tools/migrate/from_redis/indexes.h"
 #include "tools/migrate/from_redis/position.h"
 #include "tools/migrate/from_redis/rollback_plan.h"

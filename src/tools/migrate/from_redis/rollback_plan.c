@@ -4,8 +4,6 @@
 #include "base/memory.h"
 #include "store/commands/call.h"
 #include "store/values/value_kind.h"
-#include "tools/migrate/from_redis/source.h"
-#include "tools/migrate/from_redis/user_records.h"
 
 #include <ctype.h>
 #include <stdlib.h>

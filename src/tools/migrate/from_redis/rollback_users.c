@@ -6,7 +6,6 @@
 #include "tools/migrate/from_redis/rollback_plan.h"
 
 #include "base/memory.h"
-#include "tools/migrate/from_redis/source.h"
 
 #include <stdlib.h>
 

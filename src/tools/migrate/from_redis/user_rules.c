@@ -2,7 +2,6 @@
 #include "tools/migrate/from_redis/user_records.h"
 
 #include "store/users/user.h"
-#include "tools/migrate/from_redis/acl.h"
 
 /* ACL SETUSER has no dry run. But it is atomic, and its error quotes the first invalid rule. */
 #define INVALID_RULE "kvapp-migrate-dry-run"
