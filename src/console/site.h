@@ -4,8 +4,6 @@
 
 #include "server/connections/connections.h"
 
-struct kvapp_node;
-
 /* Each is NULL until it is first used. */
 struct console_state {
     struct console_session *sessions;  /* sessions.h */

@@ -6,7 +6,6 @@
 
 struct browse;
 struct client_connection;
-struct front;
 struct http_page;
 struct http_request;
 struct request;

@@ -4,7 +4,6 @@
 
 #include "base/bytes.h"
 
-struct buf;
 struct client_connection;
 struct front;
 struct kvapp_node;

@@ -12,8 +12,6 @@
 #include "sim/cluster.h"
 #include "sim/run.h"
 
-struct server;
-
 enum { LEADER_ELECTIONS = 10 }; /* election timeouts within which a quorum must have a leader */
 
 void liveness_check(struct simulation *simulation);

@@ -13,8 +13,6 @@
 #include "sim/run.h"
 #include "store/encoding/command.h"
 
-struct server;
-
 /* One log entry, uniquely identified by its index and term (log matching). */
 struct record {
     struct record *other; /* the next entry with the same index and another term */

@@ -12,7 +12,6 @@
 
 struct kv;
 struct kvapp_node;
-struct record;
 
 /* A committed entry that the reference state machine has just applied. */
 struct client_entry {

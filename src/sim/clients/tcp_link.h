@@ -12,7 +12,6 @@
 #include "io/io.h"
 #include "sim/run.h"
 
-struct client_group;
 struct tcp_link;
 struct server;
 enum link_state { LINK_DOWN, LINK_IDLE, LINK_CONNECTING, LINK_OPEN, LINK_CLOSING };

@@ -11,7 +11,6 @@
 
 #include <stdint.h>
 
-struct cluster;
 struct copies;
 struct decision;
 struct server;

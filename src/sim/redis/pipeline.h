@@ -22,8 +22,6 @@
 #include "sim/redis/replies.h"
 #include "store/encoding/command.h"
 
-struct workload;
-
 /* ---- pipeline_scripts.c ---- */
 
 struct redis_scripts {

@@ -6,9 +6,6 @@
 #include "sim/server.h"
 #include "store/encoding/shard_directory.h"
 
-struct item;
-struct map;
-
 enum {
     GROUP_SIZE_MAX = 3,
     GROUPS_MAX = SIMULATED_SHARDS_MAX + 1, /* One shard may be replaced by other servers. */

@@ -11,7 +11,6 @@
 
 struct messages;
 struct report;
-struct simulation;
 
 struct report *report_new(const struct watch_recipe *recipe, struct watch_audience *audience);
 void report_free(struct report *report);

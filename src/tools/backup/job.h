@@ -7,8 +7,6 @@
 #include "tools/common/shard_facts.h"
 #include "tools/shell/commands.h"
 
-struct shard_directory;
-
 struct backup_job {
     struct cli *cli;
     /* The backup is stored in `place` under a generated name. If `place` is NULL, it goes to

@@ -6,7 +6,6 @@
 #include "tools/shell/commands.h"
 
 struct set_publisher;
-struct shard_directory;
 
 struct backup_plan {
     const char *place; /* as the user has written it */
