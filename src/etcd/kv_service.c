@@ -207,9 +207,8 @@ static void respond_when_swept(struct etcd_call *call)
     }
 }
 
-static void await_sweep(struct etcd_call *call, const struct etcd_reply *reply)
+static void await_sweep(struct etcd_call *call, const struct etcd_reply *)
 {
-    (void)reply;
     etcd_await_turn(call, 0, respond_when_swept);
 }
 

@@ -155,9 +155,8 @@ static void list_leases(struct etcd_call *call)
     etcd_respond(call, etcd_revision(map), buf_slice(&state->fields));
 }
 
-static void on_leases(struct etcd_call *call, struct slice request)
+static void on_leases(struct etcd_call *call, struct slice)
 {
-    (void)request;
     if (!etcd_fail(call, etcd_rights_of_user(call))) {
         etcd_await_present_users(call, list_leases);
     }

@@ -20,10 +20,9 @@ static void never_pause(struct pauser *pauser)
     pausing.budget = pauser->budget;
 }
 
-static void wait_for_memory(struct pauser *pauser, size_t size)
+static void wait_for_memory(struct pauser *pauser, size_t)
 {
     struct memory_wait *wait = CONTAINER_OF(pauser, struct memory_wait, pauser);
-    (void)size;
     const bool is_retry = wait->allocations - pausing.allocations <= 1;
     wait->allocations = pausing.allocations;
     wait->retries = is_retry ? wait->retries + 1 : 0;

@@ -258,9 +258,8 @@ uint16_t io_listener_port(const struct io_listener *listener)
     return listener->port;
 }
 
-void io_listener_close(struct io *io, struct io_listener *listener)
+void io_listener_close(struct io *, struct io_listener *listener)
 {
-    (void)io;
     listener->close(listener);
 }
 
@@ -306,31 +305,27 @@ void io_connect_cancel(struct io *io, struct io_connect *connect)
     io->calls->connect_cancel(io, connect);
 }
 
-void io_receive_start(struct io *io, struct io_stream *stream, struct io_receive *receive)
+void io_receive_start(struct io *, struct io_stream *stream, struct io_receive *receive)
 {
     CHECK(receive->on_done != NULL);
-    (void)io;
     stream->calls->receive_start(stream, receive);
 }
 
-void io_receive_pause(struct io *io, struct io_stream *stream)
+void io_receive_pause(struct io *, struct io_stream *stream)
 {
-    (void)io;
     stream->calls->receive_pause(stream);
 }
 
-void io_send_start(struct io *io, struct io_stream *stream, struct io_send *send)
+void io_send_start(struct io *, struct io_stream *stream, struct io_send *send)
 {
     CHECK(send->on_done != NULL);
     CHECK(send->part_count <= IO_SEND_PARTS_MAX);
-    (void)io;
     stream->calls->send_start(stream, send);
 }
 
-void io_stream_close(struct io *io, struct io_stream *stream, struct io_close *close)
+void io_stream_close(struct io *, struct io_stream *stream, struct io_close *close)
 {
     CHECK(close == NULL || close->on_done != NULL);
-    (void)io;
     stream->calls->close(stream, close);
 }
 
@@ -368,9 +363,8 @@ size_t io_stream_memory(struct io *io, struct io_stream *stream)
     return fd < 0 ? 0 : socket_memory(fd);
 }
 
-int io_stream_descriptor(struct io *io, struct io_stream *stream)
+int io_stream_descriptor(struct io *, struct io_stream *stream)
 {
-    (void)io;
     return stream->fd;
 }
 

@@ -103,9 +103,8 @@ static void on_signal_closed(uv_handle_t *handle)
     }
 }
 
-static void libuv_signal_stop(struct io *io, struct io_signal *signal)
+static void libuv_signal_stop(struct io *, struct io_signal *signal)
 {
-    (void)io;
     struct libuv_signal *own = signal->backend;
     signal->backend = NULL;
     own->signal = NULL;
@@ -148,10 +147,8 @@ struct libuv_watch {
     uv_poll_t poll;
 };
 
-static void on_readable(uv_poll_t *poll, int status, int events)
+static void on_readable(uv_poll_t *poll, int, int)
 {
-    (void)status;
-    (void)events;
     struct libuv_watch *own = CONTAINER_OF(poll, struct libuv_watch, poll);
     libuv_turn(own->libuv);
     own->watch->on_readable(own->watch);
@@ -174,9 +171,8 @@ static void libuv_watch_start(struct io *io, struct io_watch *watch, int fd)
     CHECK(err == 0);
 }
 
-static void libuv_watch_stop(struct io *io, struct io_watch *watch)
+static void libuv_watch_stop(struct io *, struct io_watch *watch)
 {
-    (void)io;
     struct libuv_watch *own = watch->backend;
     watch->backend = NULL;
     uv_close((uv_handle_t *)&own->poll, on_watch_closed);

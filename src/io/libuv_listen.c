@@ -15,10 +15,8 @@ struct libuv_listener {
     uv_poll_t poll;
 };
 
-static void on_connections(uv_poll_t *poll, int status, int events)
+static void on_connections(uv_poll_t *poll, int, int)
 {
-    (void)status;
-    (void)events;
     struct libuv_listener *listener = CONTAINER_OF(poll, struct libuv_listener, poll);
     libuv_turn(listener->libuv);
     if (!socket_accept(&listener->socket) && listener->socket.accept != NULL) {

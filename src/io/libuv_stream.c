@@ -164,9 +164,8 @@ void libuv_connect_start(struct io *io, struct io_connect *connect,
     }
 }
 
-void libuv_connect_cancel(struct io *io, struct io_connect *connect)
+void libuv_connect_cancel(struct io *, struct io_connect *connect)
 {
-    (void)io;
     struct libuv_connect *own = connect->backend;
     if (own == NULL) {
         return;
@@ -180,9 +179,8 @@ void libuv_connect_cancel(struct io *io, struct io_connect *connect)
 
 /* ---- receiving ---- */
 
-static void on_allocate(uv_handle_t *handle, size_t size, uv_buf_t *ret_buffer)
+static void on_allocate(uv_handle_t *handle, size_t, uv_buf_t *ret_buffer)
 {
-    (void)size;
     struct libuv_stream *stream = CONTAINER_OF(handle, struct libuv_stream, tcp);
     uint8_t *bytes = stream->libuv->receive_buffer;
     *ret_buffer = uv_buf_init((char *)bytes, LIBUV_RECEIVE_SIZE);

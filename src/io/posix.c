@@ -83,21 +83,18 @@ uint64_t io_busy_us(void)
     return read_clock_us(CLOCK_THREAD_CPUTIME_ID);
 }
 
-uint64_t posix_clock_us(const struct io *io)
+uint64_t posix_clock_us(const struct io *)
 {
-    (void)io;
     return posix_now_us();
 }
 
-uint64_t posix_wall_ms(const struct io *io)
+uint64_t posix_wall_ms(const struct io *)
 {
-    (void)io;
     return read_clock_us(CLOCK_REALTIME) / 1000;
 }
 
-uint64_t posix_random(struct io *io)
+uint64_t posix_random(struct io *)
 {
-    (void)io;
     uint64_t bits;
     ssize_t size;
     do {

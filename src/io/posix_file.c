@@ -45,21 +45,18 @@ struct io_file *posix_file_new(int fd, unsigned flags)
     return file;
 }
 
-int posix_file_lock(struct io *io, struct io_file *file)
+int posix_file_lock(struct io *, struct io_file *file)
 {
-    (void)io;
     return flock(file->fd, LOCK_EX | LOCK_NB) == 0 ? 0 : -errno;
 }
 
-void posix_file_forget(struct io *io, struct io_file *file)
+void posix_file_forget(struct io *, struct io_file *file)
 {
-    (void)io;
     (void)posix_fadvise(file->fd, 0, 0, POSIX_FADV_DONTNEED);
 }
 
-uint32_t posix_file_sector_size(struct io *io, struct io_file *file)
+uint32_t posix_file_sector_size(struct io *, struct io_file *file)
 {
-    (void)io;
     struct stat status;
     if (fstat(file->fd, &status) != 0) {
         return 0;
@@ -78,9 +75,8 @@ uint32_t posix_file_sector_size(struct io *io, struct io_file *file)
     return size;
 }
 
-struct io_file_id posix_file_id(struct io *io, struct io_file *file)
+struct io_file_id posix_file_id(struct io *, struct io_file *file)
 {
-    (void)io;
     struct stat status;
     struct statx extended;
     struct io_file_id id = {.inode = fstat(file->fd, &status) == 0 ? status.st_ino : 0};
@@ -100,9 +96,8 @@ static void *close_file(void *context)
 }
 
 /* Closing a deleted file frees its blocks, which waits while the volume is frozen. */
-void posix_file_close(struct io *io, struct io_file *file)
+void posix_file_close(struct io *, struct io_file *file)
 {
-    (void)io;
     struct stat status;
     void *fd = (void *)(intptr_t)file->fd;
     uring_direct_done(&file->direct);

@@ -136,8 +136,7 @@ void posix_memory_below(const char *root, struct io_memory *ret_memory)
     add_process(root, ret_memory);
 }
 
-void posix_memory(const struct io *io, struct io_memory *ret_memory)
+void posix_memory(const struct io *, struct io_memory *ret_memory)
 {
-    (void)io;
     posix_memory_below("", ret_memory);
 }

@@ -92,9 +92,8 @@ static int64_t ask(const struct request *request, struct io_addresses *ret_addre
     return 0;
 }
 
-int resolver_resolve(struct io *io, const char *host_port, struct io_addresses *ret_addresses)
+int resolver_resolve(struct io *, const char *host_port, struct io_addresses *ret_addresses)
 {
-    (void)io;
     struct request request;
     bool valid = address_split(host_port, request.host, request.port);
     return valid && ask(&request, ret_addresses) == 0 ? 0 : KV_ERR_ADDRESS;

@@ -63,9 +63,8 @@ static void take_stamps(const struct io_tls *tls, struct stamp ret_stamps[FILES]
 /* ALPN. Clients of gRPC insist that the server selects h2. */
 static int on_protocols_offered(SSL *session, const unsigned char **ret_name,
                                 unsigned char *ret_size, const unsigned char *offer, unsigned size,
-                                void *context)
+                                void *)
 {
-    (void)context;
     for (const char *const *name = tls_stream_protocols(session); name != NULL && *name != NULL;
          name++) {
         for (struct reader names = reader_of(slice_of(offer, size));
@@ -484,10 +483,8 @@ void io_tls_offer_http2(struct io_tls *tls)
     CHECK(err == 0);
 }
 
-static int accept_any_certificate(X509_STORE_CTX *check, void *context)
+static int accept_any_certificate(X509_STORE_CTX *, void *)
 {
-    (void)check;
-    (void)context;
     return 1;
 }
 

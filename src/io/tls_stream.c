@@ -100,11 +100,8 @@ static int write_encrypted(BIO *bio, const char *bytes, int size)
     return size;
 }
 
-static long control(BIO *bio, int command, long number, void *pointer)
+static long control(BIO *, int command, long, void *)
 {
-    (void)bio;
-    (void)number;
-    (void)pointer;
     return command == BIO_CTRL_FLUSH ? 1 : 0;
 }
 

@@ -173,9 +173,8 @@ static void was_read(struct uring_file *own, int result)
     }
 }
 
-static void on_request(struct uring_request *request, int result, unsigned flags)
+static void on_request(struct uring_request *request, int result, unsigned)
 {
-    (void)flags;
     struct uring_file *own = CONTAINER_OF(request, struct uring_file, request);
     enum io_file_kind kind = own->task.request.kind;
     if (result == -EINTR || result == -EAGAIN) {

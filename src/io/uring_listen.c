@@ -101,9 +101,8 @@ static void prepare_connecting(struct uring_request *request, struct io_uring_sq
                           own->address.size);
 }
 
-static void on_connecting(struct uring_request *request, int result, unsigned flags)
+static void on_connecting(struct uring_request *request, int result, unsigned)
 {
-    (void)flags;
     struct uring_connect *own = CONTAINER_OF(request, struct uring_connect, connecting);
     bool again = result == -EINTR || result == -EAGAIN;
     if (again && !own->cancelled) {
@@ -119,10 +118,8 @@ static void on_connect_failed(struct io_ready *ready)
     finish_connect(own, own->cancelled ? -ECANCELED : own->fd);
 }
 
-static void on_connect_cancel(struct uring_request *request, int result, unsigned flags)
+static void on_connect_cancel(struct uring_request *request, int, unsigned)
 {
-    (void)result;
-    (void)flags;
     connect_gone(CONTAINER_OF(request, struct uring_connect, cancel));
 }
 
@@ -146,9 +143,8 @@ void uring_connect_start(struct io *io, struct io_connect *connect,
     }
 }
 
-void uring_connect_cancel(struct io *io, struct io_connect *connect)
+void uring_connect_cancel(struct io *, struct io_connect *connect)
 {
-    (void)io;
     struct uring_connect *own = connect->backend;
     if (own == NULL || own->cancelled) {
         return;

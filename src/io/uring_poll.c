@@ -28,10 +28,8 @@ static void prepare_poll(struct uring_request *request, struct io_uring_sqe *sqe
     }
 }
 
-static void on_poll(struct uring_request *request, int result, unsigned flags)
+static void on_poll(struct uring_request *request, int, unsigned)
 {
-    (void)result;
-    (void)flags;
     struct uring_poll *poll = CONTAINER_OF(request, struct uring_poll, request);
     const bool continues = !poll->is_stopped && poll->on_readable(poll);
     if (poll->is_stopped) {
@@ -41,10 +39,8 @@ static void on_poll(struct uring_request *request, int result, unsigned flags)
     }
 }
 
-static void on_cancel(struct uring_request *request, int result, unsigned flags)
+static void on_cancel(struct uring_request *request, int, unsigned)
 {
-    (void)result;
-    (void)flags;
     free_if_unused(CONTAINER_OF(request, struct uring_poll, cancel));
 }
 
@@ -87,9 +83,8 @@ void uring_watch_start(struct io *io, struct io_watch *watch, int fd)
     uring_poll_start(io, &own->poll, fd);
 }
 
-void uring_watch_stop(struct io *io, struct io_watch *watch)
+void uring_watch_stop(struct io *, struct io_watch *watch)
 {
-    (void)io;
     uring_poll_stop(watch->backend);
     watch->backend = NULL;
 }

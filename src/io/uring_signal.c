@@ -52,9 +52,8 @@ int uring_signal_start(struct io *io, struct io_signal *signal)
     return 0;
 }
 
-void uring_signal_stop(struct io *io, struct io_signal *signal)
+void uring_signal_stop(struct io *, struct io_signal *signal)
 {
-    (void)io;
     struct uring_signal *own = signal->backend;
     signal->backend = NULL;
     int err = pthread_sigmask(SIG_SETMASK, &own->before, NULL);

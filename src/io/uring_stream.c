@@ -159,9 +159,8 @@ static void prepare_receiving(struct uring_request *request, struct io_uring_sqe
 }
 
 /* A cancellation misses a request that the kernel is about to retry. stream_update repeats it. */
-static void on_receive_cancel(struct uring_request *request, int result, unsigned flags)
+static void on_receive_cancel(struct uring_request *request, int result, unsigned)
 {
-    (void)flags;
     struct uring_stream *stream = CONTAINER_OF(request, struct uring_stream, receive_cancel);
     stream->cancelled = stream->cancelled && result != -ENOENT;
     stream_update(stream);
@@ -221,9 +220,8 @@ static void prepare_sending(struct uring_request *request, struct io_uring_sqe *
     }
 }
 
-static void on_sending(struct uring_request *request, int result, unsigned flags)
+static void on_sending(struct uring_request *request, int result, unsigned)
 {
-    (void)flags;
     struct uring_stream *stream = CONTAINER_OF(request, struct uring_stream, sending);
     bool again = result == -EINTR || result == -EAGAIN;
     if (result < 0 && !again) {
@@ -245,9 +243,8 @@ static void on_sending(struct uring_request *request, int result, unsigned flags
     stream_update(stream);
 }
 
-static void on_send_cancel(struct uring_request *request, int result, unsigned flags)
+static void on_send_cancel(struct uring_request *request, int result, unsigned)
 {
-    (void)flags;
     struct uring_stream *stream = CONTAINER_OF(request, struct uring_stream, send_cancel);
     stream->is_send_cancelled = result != -ENOENT;
     stream_update(stream);

@@ -70,10 +70,8 @@ static void on_segment_entered(struct storage_recovery *recovery)
     find_headers(recovery);
 }
 
-static void on_segment_damaged(struct storage_recovery *recovery, int err, const char *what)
+static void on_segment_damaged(struct storage_recovery *recovery, int, const char *)
 {
-    (void)err;
-    (void)what;
     recovery->bound_is_partial = true;
     open_next(recovery);
 }

@@ -129,9 +129,8 @@ void storage_snapshot_file_read(struct storage *storage, struct storage_snapshot
     read_retry_start(&reader->read, reader->file, offset, bytes, size);
 }
 
-void storage_snapshot_file_close(struct storage *storage, struct storage_snapshot_file *owner)
+void storage_snapshot_file_close(struct storage *, struct storage_snapshot_file *owner)
 {
-    (void)storage;
     struct snapshot_file_reader *reader = owner->backend;
     if (reader == NULL) {
         return;

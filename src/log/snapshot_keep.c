@@ -20,11 +20,10 @@ static void removal_free(struct snapshot_work *work)
     free(CONTAINER_OF(work, struct snapshot_removal, work));
 }
 
-static void on_removed(struct io_file_op *op, int64_t result)
+static void on_removed(struct io_file_op *op, int64_t)
 {
     struct snapshot_removal *removal = CONTAINER_OF(op, struct snapshot_removal, op);
     struct storage *storage = removal->work.storage;
-    (void)result;
     snapshot_work_end(&removal->work);
     storage_continue(storage);
 }

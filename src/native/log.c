@@ -83,11 +83,10 @@ void log_slots_step(struct kvapp_node *node)
 
 /* ---- reads ---- */
 
-static void on_read(struct storage_read *read, int err, struct slice entries, uint64_t count,
+static void on_read(struct storage_read *read, int err, struct slice entries, uint64_t,
                     const char *sentence)
 {
     struct log_slot *slot = CONTAINER_OF(read, struct log_slot, read);
-    (void)count;
     slot->state = LOG_SLOT_FREE;
     if (slot->connection == NULL) {
         return;

@@ -149,10 +149,9 @@ static void put_commands(const struct front *front, struct buf *out,
     }
 }
 
-static void put_calls(const struct front *front, const char *name,
-                      const struct command_stats *stats, struct buf *out)
+static void put_calls(const struct front *, const char *name, const struct command_stats *stats,
+                      struct buf *out)
 {
-    (void)front;
     const uint64_t calls = command_stats_count(stats->executed);
     const uint64_t us = calls == 0 ? 0 : stats->executed->sum;
     buf_print(out,

@@ -77,11 +77,10 @@ void put_module_list(const struct resp_writer *writer)
     }
 }
 
-void info_modules(struct front *front, struct buf *out)
+void info_modules(struct front *, struct buf *out)
 {
     const char *names[VALUE_TYPES];
     const size_t count = module_names(module_types(), names);
-    (void)front;
     for (size_t i = 0; i < count; i++) {
         buf_print(out, "module:name=%s,ver=%d,api=1,filters=0,usedby=[],using=[],options=[]\r\n",
                   names[i], MODULE_VERSION);

@@ -371,9 +371,8 @@ void redis_update_size(struct redis_connection *redis)
 
 /* Redis is the last protocol that is tried. A request may also be a line of text, so any byte can
  * begin one. */
-static bool begins_with(uint8_t byte)
+static bool begins_with(uint8_t)
 {
-    (void)byte;
     return true;
 }
 

@@ -234,9 +234,8 @@ static void respond(struct etcd_call *call)
 
 static void begin_login(struct etcd_call *call);
 
-static void on_secret_set(struct etcd_call *call, const struct etcd_reply *reply)
+static void on_secret_set(struct etcd_call *call, const struct etcd_reply *)
 {
-    (void)reply;
     etcd_await_present(call, begin_login);
 }
 

@@ -65,11 +65,10 @@ static void send_whole(void *context, int status, const char *type, struct slice
     connection_reply_end(gateway->connection);
 }
 
-static void send_chunk(void *context, struct slice json, bool ends_message)
+static void send_chunk(void *context, struct slice json, bool)
 {
     struct gateway *gateway = context;
     struct buf *out = out_of(gateway);
-    (void)ends_message;
     if (!gateway->has_head) {
         gateway->has_head = true;
         put_status(gateway, 200, out);
@@ -300,10 +299,8 @@ static void refuse(struct client_connection *connection, const char *sentence)
     refuse_with(gateway_of(connection), 400, sentence);
 }
 
-static void turn_away(struct client_connection *connection, struct slice bytes,
-                      const char *sentence)
+static void turn_away(struct client_connection *connection, struct slice, const char *sentence)
 {
-    (void)bytes;
     refuse_with(gateway_of(connection), 503, sentence);
 }
 

@@ -59,10 +59,8 @@ static void end_chunks(void *context, bool is_complete)
 }
 
 /* An error has its status in its JSON. */
-static void send_whole(void *context, int status, const char *type, struct slice body)
+static void send_whole(void *context, int, const char *, struct slice body)
 {
-    (void)status;
-    (void)type;
     if (body.size > 0) {
         send_chunk(context, body, true);
     }

@@ -81,15 +81,13 @@ enum {
 };
 
 /* With this function, no call of zlib fails for lack of memory. */
-static void *allocate(void *context, unsigned count, unsigned size)
+static void *allocate(void *, unsigned count, unsigned size)
 {
-    (void)context;
     return memory_grow(NULL, (size_t)count * size);
 }
 
-static void release(void *context, void *memory)
+static void release(void *, void *memory)
 {
-    (void)context;
     free(memory);
 }
 

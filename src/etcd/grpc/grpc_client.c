@@ -27,13 +27,12 @@ void grpc_client_fail(struct grpc_client *client, enum grpc_code code, struct sl
 
 /* ---- nghttp2's callbacks ---- */
 
-static ssize_t on_room(nghttp2_session *session, int32_t stream, uint8_t *out, size_t room,
-                       uint32_t *flags, nghttp2_data_source *source, void *context)
+static ssize_t on_room(nghttp2_session *, int32_t stream, uint8_t *out, size_t room,
+                       uint32_t *flags, nghttp2_data_source *, void *context)
 {
     struct grpc_client *client = context;
     const size_t left = client->request.size - client->sent;
     const size_t size = left < room ? left : room;
-    (void)session, (void)source;
     if (stream != client->stream) {
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE; /* resets the stream */
     }
@@ -45,12 +44,10 @@ static ssize_t on_room(nghttp2_session *session, int32_t stream, uint8_t *out, s
     return (ssize_t)size;
 }
 
-static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *name,
-                     size_t name_size, const uint8_t *value, size_t size, uint8_t flags,
-                     void *context)
+static int on_header(nghttp2_session *, const nghttp2_frame *frame, const uint8_t *name,
+                     size_t name_size, const uint8_t *value, size_t size, uint8_t, void *context)
 {
     struct grpc_client *client = context;
-    (void)session, (void)flags;
     if (frame->hd.stream_id != client->stream) {
         return 0;
     }
@@ -63,11 +60,10 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
 }
 
 /* A server that refuses the connection gives its reason in a GOAWAY. */
-static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *context)
+static int on_frame(nghttp2_session *, const nghttp2_frame *frame, void *context)
 {
     struct grpc_client *client = context;
     const uint8_t type = frame->hd.type;
-    (void)session;
     client->is_greeted = client->is_greeted || type == NGHTTP2_SETTINGS;
     if (type == NGHTTP2_GOAWAY && frame->goaway.opaque_data_len > 0 && !client->has_ended) {
         set_error(client, slice_of(frame->goaway.opaque_data, frame->goaway.opaque_data_len));
@@ -80,21 +76,19 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
     return 0;
 }
 
-static int on_data(nghttp2_session *session, uint8_t flags, int32_t stream, const uint8_t *data,
-                   size_t size, void *context)
+static int on_data(nghttp2_session *, uint8_t, int32_t stream, const uint8_t *data, size_t size,
+                   void *context)
 {
     struct grpc_client *client = context;
-    (void)session, (void)flags;
     if (stream == client->stream) {
         buf_append(&client->body, data, size);
     }
     return client->body.size > MESSAGE_SIZE_MAX ? NGHTTP2_ERR_CALLBACK_FAILURE : 0;
 }
 
-static int on_closed(nghttp2_session *session, int32_t stream, uint32_t error, void *context)
+static int on_closed(nghttp2_session *, int32_t stream, uint32_t, void *context)
 {
     struct grpc_client *client = context;
-    (void)session, (void)error;
     client->has_ended = client->has_ended || stream == client->stream;
     return 0;
 }

@@ -140,23 +140,18 @@ static void begin_request(struct http2_connection *http2, int32_t id)
 
 /* ---- what nghttp2 calls ---- */
 
-static int on_headers_begun(nghttp2_session *session, const nghttp2_frame *frame, void *context)
+static int on_headers_begun(nghttp2_session *, const nghttp2_frame *, void *context)
 {
     struct http2_connection *http2 = context;
-    (void)session;
-    (void)frame;
     http2_headers_clear(&http2->headers);
     return 0;
 }
 
-static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *name,
-                     size_t name_size, const uint8_t *value, size_t value_size, uint8_t flags,
+static int on_header(nghttp2_session *, const nghttp2_frame *, const uint8_t *name,
+                     size_t name_size, const uint8_t *value, size_t value_size, uint8_t,
                      void *context)
 {
     struct http2_connection *http2 = context;
-    (void)session;
-    (void)frame;
-    (void)flags;
     http2_headers_add(&http2->headers, slice_of(name, name_size), slice_of(value, value_size));
     return 0;
 }
@@ -182,12 +177,10 @@ static int on_frame_received(nghttp2_session *session, const nghttp2_frame *fram
     return 0;
 }
 
-static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const uint8_t *data,
-                   size_t size, void *context)
+static int on_data(nghttp2_session *session, uint8_t, int32_t id, const uint8_t *data, size_t size,
+                   void *)
 {
     struct http2_stream *stream = nghttp2_session_get_stream_user_data(session, id);
-    (void)flags;
-    (void)context;
     (void)nghttp2_session_consume_connection(session, size);
     if (stream != NULL) {
         http2_stream_receive(stream, slice_of(data, size));
@@ -196,9 +189,8 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
 }
 
 /* After the response, a client that still sends is told to stop (RFC 9113, 8.1). */
-static int on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame, void *context)
+static int on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame, void *)
 {
-    (void)context;
     if (ends_stream(frame) &&
         nghttp2_session_get_stream_remote_close(session, frame->hd.stream_id) == 0) {
         (void)nghttp2_submit_rst_stream(session, 0, frame->hd.stream_id, NGHTTP2_NO_ERROR);
@@ -206,11 +198,9 @@ static int on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame, v
     return 0;
 }
 
-static int on_stream_closed(nghttp2_session *session, int32_t id, uint32_t error, void *context)
+static int on_stream_closed(nghttp2_session *session, int32_t id, uint32_t, void *)
 {
     struct http2_stream *stream = nghttp2_session_get_stream_user_data(session, id);
-    (void)error;
-    (void)context;
     if (stream != NULL) {
         http2_stream_free(stream);
     }
@@ -219,9 +209,8 @@ static int on_stream_closed(nghttp2_session *session, int32_t id, uint32_t error
 
 /* With the functions of base/memory.h, no call of nghttp2 fails for lack of memory. */
 
-static void *reallocate(void *memory, size_t size, void *context)
+static void *reallocate(void *memory, size_t size, void *)
 {
-    (void)context;
     return memory_grow(memory, size == 0 ? 1 : size);
 }
 
@@ -230,15 +219,13 @@ static void *allocate(size_t size, void *context)
     return reallocate(NULL, size, context);
 }
 
-static void *allocate_zeros(size_t count, size_t size, void *context)
+static void *allocate_zeros(size_t count, size_t size, void *)
 {
-    (void)context;
     return memory_new(count, size);
 }
 
-static void release(void *memory, void *context)
+static void release(void *memory, void *)
 {
-    (void)context;
     free(memory);
 }
 

@@ -253,11 +253,10 @@ void http2_fields_add_number(struct http2_fields *fields, const char *name, unsi
 }
 
 static ssize_t on_body_wanted(nghttp2_session *session, int32_t id, uint8_t *to, size_t size_max,
-                              uint32_t *flags, nghttp2_data_source *source, void *context)
+                              uint32_t *flags, nghttp2_data_source *source, void *)
 {
     struct http2_stream *stream = source->ptr;
     const size_t size = unsent(stream) < size_max ? unsent(stream) : size_max;
-    (void)context;
     if (size > 0) {
         memcpy(to, stream->out.data + stream->out_taken, size);
         stream->out_taken += size;

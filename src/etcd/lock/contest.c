@@ -174,19 +174,16 @@ static void find_predecessor(struct contender *contender)
 }
 
 /* If the contender is asking already, its read is yet to be executed, and will see this change. */
-static void on_change(struct indexed_range *range, int64_t first, int64_t last)
+static void on_change(struct indexed_range *range, int64_t, int64_t)
 {
-    (void)first;
-    (void)last;
     struct contender *contender = CONTAINER_OF(range, struct contender, awaited);
     if (!contender->is_asking && !contender->call->is_over) {
         find_predecessor(contender);
     }
 }
 
-static void on_value_replaced(struct etcd_call *call, const struct etcd_reply *txn)
+static void on_value_replaced(struct etcd_call *call, const struct etcd_reply *)
 {
-    (void)txn;
     find_predecessor(call->state);
 }
 

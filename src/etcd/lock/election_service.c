@@ -156,9 +156,8 @@ static void on_observed(struct etcd_call *call, const struct etcd_reply *txn)
     observe_next(call);
 }
 
-static void on_change(struct indexed_range *range, int64_t first, int64_t last)
+static void on_change(struct indexed_range *range, int64_t, int64_t last)
 {
-    (void)first;
     struct observation *observer = CONTAINER_OF(range, struct observation, range);
     if (last <= observer->known) {
         return;

@@ -21,7 +21,7 @@ void etcd_ask_leader(struct etcd_call *call, const struct admin_request *admin,
     submit_admin(&request, admin, true);
 }
 
-void etcd_take_answer(struct client_connection *connection, const struct request *request,
+void etcd_take_answer(struct client_connection *, const struct request *request,
                       const struct result *result)
 {
     struct etcd_call *call = (struct etcd_call *)(uintptr_t)request->id;
@@ -30,7 +30,6 @@ void etcd_take_answer(struct client_connection *connection, const struct request
         .status = result->reply.status,
         .text = slice_of_string(result->sentence == NULL ? "" : result->sentence),
     };
-    (void)connection;
     if (result->admin != NULL) {
         response = *result->admin;
     } else if (response.status == 0 && admin_response_decode(result->reply.data, &response) != 0) {

@@ -81,9 +81,8 @@ static void send_status(struct etcd_call *call)
     buf_done(&fields);
 }
 
-static void on_status(struct etcd_call *call, struct slice request)
+static void on_status(struct etcd_call *call, struct slice)
 {
-    (void)request;
     if (!etcd_fail(call, etcd_rights_of_user(call))) {
         etcd_await_turn(call, 0, send_status);
     }
@@ -180,9 +179,8 @@ static void on_hash_kv(struct etcd_call *call, struct slice request)
     }
 }
 
-static void on_hash(struct etcd_call *call, struct slice request)
+static void on_hash(struct etcd_call *call, struct slice)
 {
-    (void)request;
     ((struct hash_call *)call->state)->is_brief = true;
     on_hash_kv(call, slice_of(NULL, 0));
 }
@@ -223,17 +221,15 @@ static void on_move_leader(struct etcd_call *call, struct slice request)
 /* ---- what is not needed here ---- */
 
 /* The state has no holes, so there is nothing to do. */
-static void on_defragment(struct etcd_call *call, struct slice request)
+static void on_defragment(struct etcd_call *call, struct slice)
 {
-    (void)request;
     if (!etcd_fail(call, etcd_rights_of_root(call))) {
         etcd_respond(call, revision_if_known(call->front), slice_of(NULL, 0));
     }
 }
 
-static void on_downgrade(struct etcd_call *call, struct slice request)
+static void on_downgrade(struct etcd_call *call, struct slice)
 {
-    (void)request;
     etcd_call_finish(call, CALL_UNIMPLEMENTED,
                      "downgrade is not supported, because etcd cannot read kvapp's data: to "
                      "migrate to etcd, copy the keys with `etcdctl make-mirror`");

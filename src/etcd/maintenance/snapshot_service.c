@@ -117,11 +117,10 @@ static void take_snapshot(struct etcd_call *call)
     etcd_await_turn(call, PAUSE_MS, wait_for_file);
 }
 
-static void on_request(struct etcd_call *call, struct slice request)
+static void on_request(struct etcd_call *call, struct slice)
 {
     struct snapshot_call *state = call->state;
     struct etcd_front *etcd = call->front->etcd;
-    (void)request;
     if (etcd_fail(call, etcd_rights_of_root(call)) ||
         etcd_fail(call, etcd->snapshots < SNAPSHOTS_MAX ? ETCD_OK : ETCD_ERR_TOO_MANY_REQUESTS)) {
         return;

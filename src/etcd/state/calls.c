@@ -177,12 +177,11 @@ static enum etcd_error execute_checked(const struct call *call, struct writer *w
     return error == ETCD_OK && !fits ? ETCD_ERR_RESPONSE_TOO_LARGE : error;
 }
 
-static void execute_call(struct store *store, struct reader *reader, struct reply *reply)
+static void execute_call(struct store *store, struct reader *reader, struct reply *)
 {
     const struct internal_call arguments = internal_call_read(reader);
     const struct call *call = &calls[store->row->number - ETCD_CALL_FIRST];
     struct buf *page = &store->page;
-    (void)reply;
     buf_shrink(page, FRAME_SIZE_MAX);
     (void)buf_extend(page, AT_FIELDS);
     struct writer writer = writer_begin(store);

@@ -188,10 +188,9 @@ void etcd_import_remove_receipt(struct map *map)
 
 /* ---- actions: each returns NULL, or an error before it changes anything ---- */
 
-static const char *begin(struct writer *writer, int64_t revision, struct slice message)
+static const char *begin(struct writer *writer, int64_t revision, struct slice)
 {
     struct map *map = &writer->store->map;
-    (void)message;
     if (revision < writer->keyspace.revision || revision > REVISION_MAX) {
         return "revisions never go back, and stay below 2^61";
     }
@@ -243,16 +242,14 @@ static void end_loading(struct map *map)
     }
 }
 
-static const char *open_loaded(struct writer *writer, int64_t revision, struct slice message)
+static const char *open_loaded(struct writer *writer, int64_t, struct slice)
 {
-    (void)revision, (void)message;
     end_loading(&writer->store->map);
     return NULL;
 }
 
-static const char *compact(struct writer *writer, int64_t revision, struct slice message)
+static const char *compact(struct writer *writer, int64_t, struct slice message)
 {
-    (void)revision;
     if (!executor_has_work_limit(writer->store)) {
         return "syntax error";
     }
@@ -272,10 +269,9 @@ static void for_each_lease(struct map *map, void (*visit)(struct map *map, int64
     }
 }
 
-static const char *store_leases(struct writer *writer, int64_t revision, struct slice message)
+static const char *store_leases(struct writer *writer, int64_t, struct slice message)
 {
     struct map *map = &writer->store->map;
-    (void)revision;
     for_each_lease(map, lease_remove_if_unused); /* left by a cut-over that failed */
     struct reader reader = reader_of(message);
     for (struct slice lease; next_repeated(&reader, IMPORT_LEASE, &lease);) {
@@ -288,17 +284,15 @@ static const char *store_leases(struct writer *writer, int64_t revision, struct 
     return NULL;
 }
 
-static const char *store_users(struct writer *writer, int64_t revision, struct slice message)
+static const char *store_users(struct writer *writer, int64_t, struct slice message)
 {
-    (void)revision;
     const enum etcd_error error = auth_import(writer, message);
     return error == ETCD_OK ? NULL : etcd_error_text(error);
 }
 
-static const char *seal(struct writer *writer, int64_t revision, struct slice message)
+static const char *seal(struct writer *writer, int64_t, struct slice message)
 {
     const struct slice receipt = protobuf_bytes(message, IMPORT_RECEIPT);
-    (void)revision;
     if (receipt.size == 0 || receipt.size > IMPORT_RECEIPT_SIZE_MAX) {
         return "the receipt is malformed";
     }
@@ -515,7 +509,7 @@ static void execute_scan(struct store *store, struct reader *arguments, struct r
 
 /* ---- KV.ETCDINFO ---- */
 
-static void execute_info(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_info(struct store *store, struct reader *, struct reply *)
 {
     const struct map *map = &store->map;
     const struct items *auth = auth_items(map);
@@ -523,7 +517,6 @@ static void execute_info(struct store *store, struct reader *arguments, struct r
     const bool has_facts = auth_find(auth, AUTH_FACTS, slice_of(NULL, 0), &facts);
     struct item room;
     const struct item *receipt = find_receipt(map, &room);
-    (void)arguments, (void)reply;
     (void)reply_put_many(&store->page, VALUE_ARRAY, 5);
     reply_put_integer(&store->page, etcd_revision(map));
     reply_put_integer(&store->page, (int64_t)etcd_sizes(map).keys);

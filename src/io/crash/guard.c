@@ -54,9 +54,8 @@ static void restore_actions(const struct guard_state *state)
 }
 
 /* Passes the signal on to the earlier action: the default one, or that of a sanitizer. */
-static void on_fatal_signal(int number, siginfo_t *info, void *context)
+static void on_fatal_signal(int number, siginfo_t *info, void *)
 {
-    (void)context;
     struct io_guard *guard = guard_in_use;
     const bool is_sent = info->si_code <= 0;
     if (guard == NULL) {
@@ -78,10 +77,8 @@ static void on_fatal_signal(int number, siginfo_t *info, void *context)
     }
 }
 
-static void on_timer(int number, siginfo_t *info, void *context)
+static void on_timer(int, siginfo_t *info, void *)
 {
-    (void)number;
-    (void)context;
     struct io_guard *guard = guard_in_use;
     if (guard == NULL || info->si_code != SI_TIMER) {
         return;

@@ -242,9 +242,8 @@ int posix_map(struct io *io, const char *path, size_t size, struct io_mapping *r
     return 0;
 }
 
-void posix_unmap(struct io *io, struct io_mapping *mapping)
+void posix_unmap(struct io *, struct io_mapping *mapping)
 {
-    (void)io;
     struct mirror *mirror = mapping->backend;
     mirror->is_stopping = true;
     (void)sem_post(&mirror->wake);

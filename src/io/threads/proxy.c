@@ -181,9 +181,8 @@ static void proxy_send_start(struct io_stream *stream, struct io_send *send)
     }
 }
 
-void proxy_on_sent(void *subject, int64_t result, struct slice nothing)
+void proxy_on_sent(void *subject, int64_t result, struct slice)
 {
-    (void)nothing;
     struct proxy *proxy = subject;
     struct io_send *send = proxy->send;
     proxy->send = NULL;
@@ -206,9 +205,8 @@ void proxy_start_tls(struct io_stream *stream, struct tls_stream *tls, struct sl
     order(proxy, thread_stream_stop, 0, slice_of(NULL, 0));
 }
 
-void proxy_on_stopped(void *subject, int64_t unused, struct slice nothing)
+void proxy_on_stopped(void *subject, int64_t, struct slice nothing)
 {
-    (void)unused;
     struct proxy *proxy = subject;
     buf_append_slice(&proxy->hello, not_given(proxy));
     order(proxy, thread_stream_start_tls, (intptr_t)proxy->next_tls, buf_slice(&proxy->hello));
@@ -225,9 +223,8 @@ void proxy_on_stopped(void *subject, int64_t unused, struct slice nothing)
     update_receiving(proxy);
 }
 
-void proxy_on_tls_facts(void *subject, int64_t unused, struct slice facts)
+void proxy_on_tls_facts(void *subject, int64_t, struct slice facts)
 {
-    (void)unused;
     memcpy(((struct proxy *)subject)->tls_facts, facts.data, facts.size);
 }
 
@@ -274,10 +271,8 @@ struct io_stream *proxy_new(struct io_threads *all, int fd, struct io_stream *be
     return &proxy->base;
 }
 
-void proxy_on_closed(void *subject, int64_t unused, struct slice nothing)
+void proxy_on_closed(void *subject, int64_t, struct slice)
 {
-    (void)unused;
-    (void)nothing;
     struct proxy *proxy = subject;
     struct io_close *close = proxy->close;
     CHECK(proxy->send == NULL);

@@ -64,10 +64,8 @@ static void on_connections(struct io_watch *watch)
                    slice_of(NULL, 0));
 }
 
-static void on_batch_ordered(void *subject, int64_t unused, struct slice nothing)
+static void on_batch_ordered(void *subject, int64_t, struct slice)
 {
-    (void)unused;
-    (void)nothing;
     struct thread_listener *listener = subject;
     struct io *io = listener->thread->io;
     listener->is_watching = true;
@@ -109,9 +107,8 @@ static void on_accepted(void *subject, int64_t fd, struct slice peer)
     accept->on_done(accept, proxy_new(listener->thread->all, (int)fd, NULL, &address), 0);
 }
 
-static void on_batch_done(void *subject, int64_t err, struct slice nothing)
+static void on_batch_done(void *subject, int64_t err, struct slice)
 {
-    (void)nothing;
     struct socket_listener *socket = &((struct thread_listener *)subject)->socket;
     if (socket->accept != NULL && err != 0) {
         socket_accept_failed(socket, err);
@@ -120,10 +117,8 @@ static void on_batch_done(void *subject, int64_t err, struct slice nothing)
     }
 }
 
-static void on_closed(void *subject, int64_t unused, struct slice nothing)
+static void on_closed(void *subject, int64_t, struct slice)
 {
-    (void)unused;
-    (void)nothing;
     struct thread_listener *listener = subject;
     listener->thread->all->closing_count--;
     free(listener);

@@ -49,10 +49,8 @@ static void update_receiving(struct thread_stream *stream)
     }
 }
 
-static void on_mark_returned(void *subject, int64_t unused, struct slice nothing)
+static void on_mark_returned(void *subject, int64_t, struct slice)
 {
-    (void)unused;
-    (void)nothing;
     struct network_thread *thread = subject;
     thread->mark_count--;
     while (thread->mark_count < MARKS_MAX && !list_empty(&thread->starved)) {
@@ -96,9 +94,8 @@ static void on_received(struct io_receive *receive, struct slice bytes, int64_t 
     }
 }
 
-void thread_stream_want_bytes(void *subject, int64_t wish, struct slice nothing)
+void thread_stream_want_bytes(void *subject, int64_t wish, struct slice)
 {
-    (void)nothing;
     struct thread_stream *stream = subject;
     stream->is_wanted = wish != WANTS_NOTHING;
     stream->receive.is_frugal =
@@ -106,10 +103,8 @@ void thread_stream_want_bytes(void *subject, int64_t wish, struct slice nothing)
     update_receiving(stream);
 }
 
-void thread_stream_open_window(void *subject, int64_t unused, struct slice nothing)
+void thread_stream_open_window(void *subject, int64_t, struct slice)
 {
-    (void)unused;
-    (void)nothing;
     struct thread_stream *stream = subject;
     stream->window_used = 0;
     update_receiving(stream);
@@ -123,9 +118,8 @@ static void on_sent(struct io_send *send, int64_t result)
            slice_of(NULL, 0));
 }
 
-void thread_stream_send(void *subject, int64_t unused, struct slice parts)
+void thread_stream_send(void *subject, int64_t, struct slice parts)
 {
-    (void)unused;
     struct thread_stream *stream = subject;
     if (stream->below == NULL) {
         on_sent(&stream->send, stream->end_result);
@@ -169,10 +163,8 @@ static void on_closed(struct io_close *close)
     call_queue_put(&stream->thread->reports, proxy_on_closed, stream->proxy, 0, slice_of(NULL, 0));
 }
 
-void thread_stream_close(void *subject, int64_t unused, struct slice nothing)
+void thread_stream_close(void *subject, int64_t, struct slice)
 {
-    (void)unused;
-    (void)nothing;
     struct thread_stream *stream = subject;
     struct io_stream *below = stream->below;
     stream->below = NULL; /* It may be freed before the last send is reported. */

@@ -85,10 +85,8 @@ static void *run_thread(void *context)
     return NULL;
 }
 
-static void on_end_ordered(void *subject, int64_t number, struct slice bytes)
+static void on_end_ordered(void *subject, int64_t, struct slice)
 {
-    (void)number;
-    (void)bytes;
     ((struct network_thread *)subject)->has_ended = true;
 }
 

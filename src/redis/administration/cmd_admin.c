@@ -12,10 +12,9 @@
 
 /* ---- requests of operators ---- */
 
-static void on_result(struct client_connection *connection, const struct request *request,
+static void on_result(struct client_connection *connection, const struct request *,
                       const struct result *result)
 {
-    (void)request;
     struct redis_connection *redis = redis_of(connection);
     const struct admin_response *admin = result->admin;
     const int status = admin == NULL ? result->reply.status : admin->status;

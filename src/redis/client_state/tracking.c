@@ -351,10 +351,8 @@ static void limit_table(struct front *front)
     }
 }
 
-static void on_answer(struct caller *caller, const struct request *request,
-                      const struct result *result)
+static void on_answer(struct caller *caller, const struct request *, const struct result *result)
 {
-    (void)request;
     tracking_of(front_of(caller->node))->is_asking = false;
     if (result->reply.status == 0) {
         node_wake(caller->node);

@@ -128,12 +128,8 @@ void uploads_drop(struct client_connection *connection)
 }
 
 /* There is one attempt. Uploads that stay expire by themselves. */
-static void on_dropped(struct caller *caller, const struct request *request,
-                       const struct result *result)
+static void on_dropped(struct caller *, const struct request *, const struct result *)
 {
-    (void)caller;
-    (void)request;
-    (void)result;
 }
 
 static void step(struct front *front)

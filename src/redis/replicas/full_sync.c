@@ -42,10 +42,8 @@ static bool yield_bytes(struct dump_file *file, struct slice bytes)
     return task_wait(&copy->task);
 }
 
-static bool discard_bytes(struct dump_file *file, struct slice bytes)
+static bool discard_bytes(struct dump_file *, struct slice)
 {
-    (void)file;
-    (void)bytes;
     return !pausing.is_cancelled;
 }
 

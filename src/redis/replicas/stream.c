@@ -295,11 +295,8 @@ void replication_stream_step(struct front *front)
 }
 
 /* A call that has failed is submitted again when the next one is due. */
-static void on_submitted(struct caller *caller, const struct request *request,
-                         const struct result *result)
+static void on_submitted(struct caller *caller, const struct request *, const struct result *)
 {
-    (void)request;
-    (void)result;
     CONTAINER_OF(caller, struct replication_stream, caller)->is_submitting = false;
 }
 

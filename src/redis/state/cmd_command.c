@@ -466,10 +466,9 @@ static void describe_list(const struct redis_index *index, const struct resp_req
     }
 }
 
-static void describe_count(const struct redis_index *index, const struct resp_request *request,
+static void describe_count(const struct redis_index *index, const struct resp_request *,
                            const struct resp_writer *writer)
 {
-    (void)request;
     resp_integer(writer, (int64_t)count_commands(index));
 }
 

@@ -84,9 +84,8 @@ static bool is_database_0(struct slice word, bool otherwise)
     return number_parse(word, &number) ? number == 0 : otherwise;
 }
 
-static bool always(const struct used_command *used)
+static bool always(const struct used_command *)
 {
-    (void)used;
     return true;
 }
 

@@ -43,9 +43,8 @@ void keyspace_random(struct store *store, const struct command *command, struct 
     reply->status = KV_ERR_NOT_FOUND;
 }
 
-void keyspace_count(struct store *store, const struct command *command, struct reply *reply)
+void keyspace_count(struct store *store, const struct command *, struct reply *reply)
 {
-    (void)command;
     reply->count = items_count(&store->map.database->items);
     reply->revision = store->map.revision;
 }

@@ -141,9 +141,8 @@ static void produce(struct store *view, const struct command *command, struct dr
     (drain->is_reply_only ? operation_write : operation_read)(view, command, reply);
 }
 
-static bool on_measured_chunk(struct drain *drain)
+static bool on_measured_chunk(struct drain *)
 {
-    (void)drain;
     return !pausing.is_cancelled;
 }
 

@@ -100,9 +100,8 @@ static void note_key(struct map *map, enum map_change kind, struct slice key)
     }
 }
 
-void changes_on_write(struct map *map, const struct map_write *write, struct buf *section)
+void changes_on_write(struct map *map, const struct map_write *write, struct buf *)
 {
-    (void)section;
     if (!map_has_change_stream(map)) {
         return;
     }

@@ -155,9 +155,6 @@ void written_for_indexes(struct map *map, const struct map_write *write, struct 
     }
 }
 
-void written_nothing(struct map *map, const struct map_write *write, struct buf *section)
+void written_nothing(struct map *, const struct map_write *, struct buf *)
 {
-    (void)map;
-    (void)write;
-    (void)section;
 }

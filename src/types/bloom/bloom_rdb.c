@@ -89,11 +89,10 @@ uint64_t bloom_dump_size(const struct item *item)
     return least(size, 2 * item_weight(item) + size / (LZF_RATIO_MAX - 1));
 }
 
-void bloom_dump(const struct item *item, uint64_t time_ms, uint8_t rdb_type, struct buf *out)
+void bloom_dump(const struct item *item, uint64_t time_ms, uint8_t, struct buf *out)
 {
     const struct collection collection = collection_of_item(item, time_ms);
     const struct bloom bloom = bloom_of(&collection.elements);
-    (void)rdb_type;
     put_unsigned(out, bloom_totals(&bloom).items);
     put_unsigned(out, bloom.count);
     put_unsigned(out, bloom.options.flags);
@@ -326,9 +325,8 @@ static bool check_parts(struct store *store, struct loading loading, struct read
 }
 
 /* A new filter is checked before it replaces the key's old value. */
-bool bloom_prepare_load(struct store *store, struct load *load, struct reply *reply)
+bool bloom_prepare_load(struct store *store, struct load *load, struct reply *)
 {
-    (void)reply;
     return load->mode == LOAD_MORE || check_parts(store, (struct loading){0}, load->elements);
 }
 

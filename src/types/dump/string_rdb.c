@@ -6,18 +6,13 @@
 
 enum { EMBEDDED_STRING_MAX = 44 }; /* bytes that Redis stores together with the object */
 
-static uint8_t string_rdb_type(const struct item *item, uint64_t time_ms)
+static uint8_t string_rdb_type(const struct item *, uint64_t)
 {
-    (void)item;
-    (void)time_ms;
     return RDB_STRING;
 }
 
-static void string_dump(const struct item *item, uint64_t time_ms, uint8_t rdb_type,
-                        struct buf *out)
+static void string_dump(const struct item *item, uint64_t, uint8_t, struct buf *out)
 {
-    (void)time_ms;
-    (void)rdb_type;
     if (item_has_trees(item)) {
         const struct string_value string = string_value_of(item);
         dump_large_string(&string, out);
@@ -26,10 +21,9 @@ static void string_dump(const struct item *item, uint64_t time_ms, uint8_t rdb_t
     }
 }
 
-static const char *string_encoding(const struct item *item, uint8_t rdb_type)
+static const char *string_encoding(const struct item *item, uint8_t)
 {
     int64_t number;
-    (void)rdb_type;
     return item_has_trees(item)                      ? "raw"
            : rdb_is_integer(item->value, &number)    ? "int"
            : item->value.size <= EMBEDDED_STRING_MAX ? "embstr"

@@ -50,9 +50,8 @@ static uint32_t hash_needs(const struct item *item, uint64_t time_ms)
                : 0;
 }
 
-static const char *hash_encoding(const struct item *item, uint8_t rdb_type)
+static const char *hash_encoding(const struct item *, uint8_t rdb_type)
 {
-    (void)item;
     return rdb_type == RDB_HASH_LISTPACK ? "listpack" : "hashtable";
 }
 
@@ -183,10 +182,9 @@ static void emit_added(struct emitter *out, struct emitter_key key,
     }
 }
 
-static void emit_removed(struct emitter *out, struct emitter_key key,
-                         const struct collection *after, const struct element *element)
+static void emit_removed(struct emitter *out, struct emitter_key key, const struct collection *,
+                         const struct element *element)
 {
-    (void)after;
     emitter_variadic(out, "HDEL", key);
     emitter_bytes(out, element->key);
 }

@@ -74,9 +74,8 @@ static void run_insert(struct update *update, struct reader *arguments)
 
 /* ---- JSON.ARRPOP ---- */
 
-static enum verdict check_pop(struct update *update, const uint8_t *value)
+static enum verdict check_pop(struct update *, const uint8_t *value)
 {
-    (void)update;
     return packed_type(value) != IS_ARRAY ? EDIT_WRONG_TYPE
            : packed_is_empty(value)       ? EDIT_KEEPS
                                           : EDIT_CHANGES;
@@ -162,9 +161,8 @@ static struct kept_range kept_range_of(struct update *update, const uint8_t *arr
     return (struct kept_range){least(resolve(update->index, length), end), end, length};
 }
 
-static enum verdict check_trim(struct update *update, const uint8_t *value)
+static enum verdict check_trim(struct update *, const uint8_t *value)
 {
-    (void)update;
     return packed_type(value) == IS_ARRAY ? EDIT_CHANGES : EDIT_WRONG_TYPE;
 }
 

@@ -22,10 +22,9 @@ uint64_t document_dump_size(const struct item *item)
 
 /* Prints the text once, after a placeholder for its length. Only a short text is then compressed,
  * because compression needs a second copy, and cannot pause. */
-void document_dump(const struct item *item, uint64_t time_ms, uint8_t rdb_type, struct buf *out)
+void document_dump(const struct item *item, uint64_t time_ms, uint8_t, struct buf *out)
 {
     struct document document = {.collection = collection_of_item(item, time_ms)};
-    (void)rdb_type;
     rdb_put_length(out, RDB_MODULE_STRING);
     const size_t length_at = out->size;
     rdb_put_length(out, UINT64_MAX);

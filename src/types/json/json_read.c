@@ -34,9 +34,8 @@ struct reading {
     int64_t stop;
 };
 
-static bool on_counted(struct match_sink *sink, const uint8_t *value)
+static bool on_counted(struct match_sink *sink, const uint8_t *)
 {
-    (void)value;
     CONTAINER_OF(sink, struct reading, sink)->count++;
     return true;
 }

@@ -177,15 +177,13 @@ static void run_strappend(struct update *update, struct reader *arguments)
 
 /* ---- booleans ---- */
 
-static enum verdict check_boolean(struct update *update, const uint8_t *value)
+static enum verdict check_boolean(struct update *, const uint8_t *value)
 {
-    (void)update;
     return packed_type(value) == IS_BOOLEAN ? EDIT_CHANGES : EDIT_WRONG_TYPE;
 }
 
-static void toggle(struct update *update, const uint8_t *value, struct buf *out)
+static void toggle(struct update *, const uint8_t *value, struct buf *out)
 {
-    (void)update;
     buf_put_u8(out, *value == PACKED_TRUE ? PACKED_FALSE : PACKED_TRUE);
 }
 

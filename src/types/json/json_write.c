@@ -175,9 +175,8 @@ static void run_mset(struct update *update, struct reader *arguments)
 
 /* ---- JSON.DEL and JSON.CLEAR ---- */
 
-static void delete_value(struct update *update, const uint8_t *value, struct buf *out)
+static void delete_value(struct update *update, const uint8_t *value, struct buf *)
 {
-    (void)out;
     document_drop(&update->query.document, value);
 }
 
@@ -219,9 +218,8 @@ static void run_del(struct update *update, struct reader *arguments)
     }
 }
 
-static enum verdict check_clear(struct update *update, const uint8_t *value)
+static enum verdict check_clear(struct update *, const uint8_t *value)
 {
-    (void)update;
     const bool changes = packed_is_number(value)
                              ? packed_double_of(value) != 0
                              : packed_is_container(value) && !packed_is_empty(value);

@@ -193,13 +193,12 @@ static uint64_t common_depth(const uint64_t *a, const uint64_t *b)
     return depth;
 }
 
-static int compare_places(const void *first, const void *second, void *context)
+static int compare_places(const void *first, const void *second, void *)
 {
     const uint64_t *a = *(const uint64_t *const *)first;
     const uint64_t *b = *(const uint64_t *const *)second;
     const uint64_t depth = common_depth(a, b);
     const size_t at = depth == a[0] || depth == b[0] ? 0 : 1 + depth;
-    (void)context;
     return (a[at] > b[at]) - (a[at] < b[at]);
 }
 

@@ -19,17 +19,13 @@ enum {
     LIST_NODE_SPARE = 8,  /* Redis overestimates the size of an element by this much. */
 };
 
-static uint8_t list_rdb_type(const struct item *item, uint64_t time_ms)
+static uint8_t list_rdb_type(const struct item *, uint64_t)
 {
-    (void)item;
-    (void)time_ms;
     return RDB_LIST_LISTPACKS;
 }
 
-static const char *list_encoding(const struct item *item, uint8_t rdb_type)
+static const char *list_encoding(const struct item *, uint8_t)
 {
-    (void)item;
-    (void)rdb_type;
     return "quicklist";
 }
 
@@ -72,10 +68,9 @@ static void dump_list(const struct collection *list, struct buf *out)
     buf_done(&nodes);
 }
 
-static void list_dump(const struct item *item, uint64_t time_ms, uint8_t rdb_type, struct buf *out)
+static void list_dump(const struct item *item, uint64_t time_ms, uint8_t, struct buf *out)
 {
     const struct collection list = collection_of_item(item, time_ms);
-    (void)rdb_type;
     dump_list(&list, out);
 }
 
@@ -419,9 +414,8 @@ static bool merge_lists(struct value_merge *merge)
     return is_merged;
 }
 
-static bool needs_no_trial(const struct value_merge *merge)
+static bool needs_no_trial(const struct value_merge *)
 {
-    (void)merge;
     return false;
 }
 

@@ -38,9 +38,8 @@ static uint8_t set_rdb_type(const struct item *item, uint64_t time_ms)
     return has_only_integers(&set) ? RDB_SET_INTSET : RDB_SET;
 }
 
-static const char *set_encoding(const struct item *item, uint8_t rdb_type)
+static const char *set_encoding(const struct item *, uint8_t rdb_type)
 {
-    (void)item;
     return rdb_type == RDB_SET_INTSET ? "intset" : "hashtable";
 }
 
@@ -101,11 +100,10 @@ static void set_dump(const struct item *item, uint64_t time_ms, uint8_t rdb_type
 
 /* ---- KV.LOAD ---- */
 
-static void add_member(struct store *store, struct collection *set, struct reader *strings)
+static void add_member(struct store *, struct collection *set, struct reader *strings)
 {
     const struct slice member = reader_sized(strings);
     struct elements_place place;
-    (void)store;
     if (!elements_find(&set->elements, member, &place)) {
         elements_insert(&set->elements, &place, &(const struct element){.key = member});
     }
@@ -125,10 +123,9 @@ static void emit_added(struct emitter *out, struct emitter_key key,
     emitter_bytes(out, diff->after.element.key);
 }
 
-static void emit_removed(struct emitter *out, struct emitter_key key,
-                         const struct collection *after, const struct element *element)
+static void emit_removed(struct emitter *out, struct emitter_key key, const struct collection *,
+                         const struct element *element)
 {
-    (void)after;
     emitter_variadic(out, "SREM", key);
     emitter_bytes(out, element->key);
 }
@@ -160,9 +157,8 @@ static void set(struct collection *collection, struct slice name, const struct m
 }
 
 static void patch_member(struct patcher *patcher, struct slice name, const struct member *member,
-                         bool is_new)
+                         bool)
 {
-    (void)is_new;
     patcher->call(patcher, member->exists ? "sadd" : "srem", &name, 1);
 }
 

@@ -178,11 +178,10 @@ static struct slice member_of(const struct sorted_member *member)
     return slice_of(key.data + before, key.size - before);
 }
 
-static int compare_scores(const void *a, const void *b, void *context)
+static int compare_scores(const void *a, const void *b, void *)
 {
     const struct sorted_member *left = a;
     const struct sorted_member *right = b;
-    (void)context;
     if (left->score != right->score) {
         return left->score < right->score ? -1 : 1;
     }

@@ -29,9 +29,8 @@ static uint8_t sorted_set_rdb_type(const struct item *item, uint64_t time_ms)
                : RDB_SORTED_SET;
 }
 
-static const char *sorted_set_encoding(const struct item *item, uint8_t rdb_type)
+static const char *sorted_set_encoding(const struct item *, uint8_t rdb_type)
 {
-    (void)item;
     return rdb_type == RDB_SORTED_SET ? "skiplist" : "listpack";
 }
 
@@ -101,12 +100,11 @@ static bool sorted_set_load_is_valid(size_t place, struct slice string)
     return place == 0 || (string.size == SCORE_SIZE && !isnan(score_of(string)));
 }
 
-static void add_member(struct store *store, struct collection *set, struct reader *strings)
+static void add_member(struct store *, struct collection *set, struct reader *strings)
 {
     const struct slice member = reader_sized(strings);
     const double score = score_of(reader_sized(strings));
     double before;
-    (void)store;
     if (sorted_set_score(set, member, &before)) {
         sorted_set_change(set, member, before, score);
     } else {

@@ -18,9 +18,8 @@ static struct stream_id read_id(struct reader *reader)
     return (struct stream_id){ms, reader_u64(reader)};
 }
 
-bool stream_part_is_valid(size_t place, struct slice part)
+bool stream_part_is_valid(size_t, struct slice part)
 {
-    (void)place;
     struct reader reader = reader_of(part);
     const uint8_t kind = reader_u8(&reader);
     const struct stream_id id = read_id(&reader);

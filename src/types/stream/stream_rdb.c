@@ -291,10 +291,8 @@ uint8_t stream_rdb_type(const struct item *item, uint64_t time_ms)
                : RDB_STREAM_2;
 }
 
-const char *stream_encoding(const struct item *item, uint8_t rdb_type)
+const char *stream_encoding(const struct item *, uint8_t)
 {
-    (void)item;
-    (void)rdb_type;
     return "stream";
 }
 

@@ -115,10 +115,9 @@ static int compile(lua_State *lua)
                                      : script_compile(lua, script->text);
 }
 
-static int write_bytecode(lua_State *lua, const void *bytes, size_t size, void *context)
+static int write_bytecode(lua_State *, const void *bytes, size_t size, void *context)
 {
     struct buf *bytecode = context;
-    (void)lua;
     if (bytecode->size + size > BYTECODE_SIZE_MAX) {
         buf_done(bytecode);
         return 1;
@@ -128,10 +127,9 @@ static int write_bytecode(lua_State *lua, const void *bytes, size_t size, void *
     return 0;
 }
 
-static const char *read_bytecode(lua_State *lua, void *context, size_t *ret_size)
+static const char *read_bytecode(lua_State *, void *context, size_t *ret_size)
 {
     struct reader *bytecode = context;
-    (void)lua;
     *ret_size = least(bytecode->left, LOADED_CHUNK_SIZE);
     pause_point(*ret_size);
     return (const char *)reader_bytes(bytecode, *ret_size).data;

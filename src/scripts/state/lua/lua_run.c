@@ -304,10 +304,9 @@ void run_push_reply(lua_State *lua)
 
 /* Lua calls this hook after a number of instructions. With more memory in use single instructions
  * can take longer, so it is called more often. */
-static void count_steps(lua_State *lua, lua_Debug *unused)
+static void count_steps(lua_State *lua, lua_Debug *)
 {
     struct run *run = run_of(lua);
-    (void)unused;
     /* A script may have caught the error of a reply for which there was no room. */
     run->ended = run->ended || run->takes_reply;
     look_at_clock(run);

@@ -77,9 +77,8 @@ void key_filter_free(struct expression *filter)
     free(filter);
 }
 
-static bool on_cost(struct evaluation *evaluation, uint64_t work, uint64_t size)
+static bool on_cost(struct evaluation *evaluation, uint64_t work, uint64_t)
 {
-    (void)size;
     struct matcher *matcher =
         CONTAINER_OF(evaluation, struct filter_evaluation, evaluation)->matcher;
     return spend_work(matcher->store, work, matcher->reply);

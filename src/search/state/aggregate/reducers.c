@@ -110,10 +110,8 @@ static void add_parts(struct reduction *reduction, double nearest, int64_t rest)
     reduction->rest = (int64_t)(total - (__int128)reduction->number);
 }
 
-static bool add_to_sum(struct reducer *reducer, struct reduction *reduction,
-                       const struct datum *value)
+static bool add_to_sum(struct reducer *, struct reduction *reduction, const struct datum *value)
 {
-    (void)reducer;
     reduction->count++;
     add_parts(reduction, value->number, value->rest);
     return true;
@@ -125,15 +123,13 @@ static struct exact_number exact_of_reduction(const struct reduction *reduction)
                                 : exact_of_integer((__int128)reduction->number + reduction->rest);
 }
 
-static struct datum count_of(struct reducer *reducer, const struct reduction *reduction)
+static struct datum count_of(struct reducer *, const struct reduction *reduction)
 {
-    (void)reducer;
     return datum_number((double)reduction->count);
 }
 
-static struct datum sum_of(struct reducer *reducer, const struct reduction *reduction)
+static struct datum sum_of(struct reducer *, const struct reduction *reduction)
 {
-    (void)reducer;
     return reduction->count == 0 ? datum_number((double)NAN)
                                  : datum_exact(exact_of_reduction(reduction));
 }
@@ -149,10 +145,8 @@ static struct datum average_of(struct reducer *reducer, const struct reduction *
     return datum_number(sum_of(reducer, reduction).number / (double)reduction->count);
 }
 
-static bool add_to_minimum(struct reducer *reducer, struct reduction *reduction,
-                           const struct datum *value)
+static bool add_to_minimum(struct reducer *, struct reduction *reduction, const struct datum *value)
 {
-    (void)reducer;
     if (reduction->count++ == 0 || isnan(reduction->number) || value->number < reduction->number ||
         (value->number == reduction->number && value->rest < reduction->rest)) {
         reduction->number = value->number;
@@ -161,9 +155,8 @@ static bool add_to_minimum(struct reducer *reducer, struct reduction *reduction,
     return true;
 }
 
-static struct datum minimum_of(struct reducer *reducer, const struct reduction *reduction)
+static struct datum minimum_of(struct reducer *, const struct reduction *reduction)
 {
-    (void)reducer;
     return reduction->count == 0 ? datum_number((double)INFINITY)
                                  : datum_exact(exact_of_reduction(reduction));
 }
@@ -182,19 +175,17 @@ static struct datum maximum_of(struct reducer *reducer, const struct reduction *
 }
 
 /* Welford's algorithm. `number` is the mean. */
-static bool add_to_deviation(struct reducer *reducer, struct reduction *reduction,
+static bool add_to_deviation(struct reducer *, struct reduction *reduction,
                              const struct datum *value)
 {
-    (void)reducer;
     const double deviation = value->number - reduction->number;
     reduction->number += deviation / (double)++reduction->count;
     reduction->squares += deviation * (value->number - reduction->number);
     return true;
 }
 
-static struct datum deviation_of(struct reducer *reducer, const struct reduction *reduction)
+static struct datum deviation_of(struct reducer *, const struct reduction *reduction)
 {
-    (void)reducer;
     return datum_number(
         reduction->count < 2 ? 0 : sqrt(reduction->squares / (double)(reduction->count - 1)));
 }
@@ -209,9 +200,8 @@ static bool add_to_quantile(struct reducer *reducer, struct reduction *reduction
     return aggregation_append(reducer->aggregation, &reduction->kept, value);
 }
 
-static int compare_numbers(const void *a, const void *b, void *context)
+static int compare_numbers(const void *a, const void *b, void *)
 {
-    (void)context;
     return exact_compare(*(const struct exact_number *)a, *(const struct exact_number *)b);
 }
 
@@ -281,9 +271,8 @@ static bool add_distinct(struct reducer *reducer, struct reduction *reduction,
     return true;
 }
 
-static struct datum list_of(struct reducer *reducer, const struct reduction *reduction)
+static struct datum list_of(struct reducer *, const struct reduction *reduction)
 {
-    (void)reducer;
     return datum_list(buf_slice(&reduction->kept));
 }
 
@@ -323,9 +312,8 @@ static bool add_to_first(struct reducer *reducer, struct reduction *reduction,
            aggregation_append(reducer->aggregation, &reduction->kept, value);
 }
 
-static struct datum first_of(struct reducer *reducer, const struct reduction *reduction)
+static struct datum first_of(struct reducer *, const struct reduction *reduction)
 {
-    (void)reducer;
     struct reader kept = reader_of(buf_slice(&reduction->kept));
     (void)datum_decode(&kept);
     const struct datum value = datum_decode(&kept);

@@ -29,12 +29,11 @@ static void put_synonym(const struct synonym *synonym, struct buf *list)
     pause_point(PAUSE_COMPARE + synonym->term.size + synonym->group.size);
 }
 
-static int compare_by_term(const void *first, const void *second, void *context)
+static int compare_by_term(const void *first, const void *second, void *)
 {
     const struct synonym *a = first;
     const struct synonym *b = second;
     const int order = slice_compare(a->term, b->term);
-    (void)context;
     return order != 0 ? order : slice_compare(a->group, b->group);
 }
 
@@ -177,12 +176,11 @@ static int compare_commands(const struct synonym *a, const struct synonym *b)
 }
 
 /* A term that is spelled like the option comes last, where it cannot be mistaken for it. */
-static int compare_by_command(const void *first, const void *second, void *context)
+static int compare_by_command(const void *first, const void *second, void *)
 {
     const struct synonym *a = first;
     const struct synonym *b = second;
     int order = compare_commands(a, b);
-    (void)context;
     order = order != 0 ? order : is_option(a->term) - is_option(b->term);
     return order != 0 ? order : slice_compare(a->term, b->term);
 }

@@ -65,9 +65,8 @@ static void prefetch(struct vector_search *base, const uint32_t ids[], size_t co
     search_prefetch(CONTAINER_OF(base, struct collector, base)->search, ids, count);
 }
 
-static int compare_ids(const void *a, const void *b, void *context)
+static int compare_ids(const void *a, const void *b, void *)
 {
-    (void)context;
     return ((const struct candidate *)a)->id < ((const struct candidate *)b)->id ? -1 : 1;
 }
 

@@ -19,11 +19,10 @@ struct contribution {
     double amount; /* that it adds to the combined score */
 };
 
-static int compare_contributions(const void *first, const void *second, void *context)
+static int compare_contributions(const void *first, const void *second, void *)
 {
     const struct contribution *a = first;
     const struct contribution *b = second;
-    (void)context;
     return a->id < b->id || (a->id == b->id && a->part < b->part) ? -1 : 1;
 }
 

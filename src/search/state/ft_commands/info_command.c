@@ -257,9 +257,8 @@ static void put_info_part(struct search *search)
     (void)part_end_hit(search, mark);
 }
 
-static void answer_info(struct search *search, struct reader *arguments)
+static void answer_info(struct search *search, struct reader *)
 {
-    (void)arguments;
     if (search->merge != NULL) {
         merge_put_info(search);
     } else if (search->part != NULL) {
@@ -274,9 +273,8 @@ static void execute_info(struct store *store, struct reader *arguments, struct r
     search_execute(store, arguments, reply, answer_info);
 }
 
-static int compare_tags(const void *a, const void *b, void *context)
+static int compare_tags(const void *a, const void *b, void *)
 {
-    (void)context;
     return slice_compare(*(const struct slice *)a, *(const struct slice *)b);
 }
 

@@ -115,16 +115,14 @@ static void put_explanation(struct search *search, const struct query *query,
 }
 
 static void on_explain(struct search *search, const struct query *query,
-                       const struct search_request *request)
+                       const struct search_request *)
 {
-    (void)request;
     put_explanation(search, query, reply_put_bytes);
 }
 
 static void on_explain_lines(struct search *search, const struct query *query,
-                             const struct search_request *request)
+                             const struct search_request *)
 {
-    (void)request;
     put_explanation(search, query, put_lines);
 }
 

@@ -13,12 +13,11 @@
 
 /* ---- the directory of indexes ---- */
 
-static int compare_prefixes(const void *first, const void *second, void *context)
+static int compare_prefixes(const void *first, const void *second, void *)
 {
     const struct prefix_node *a = first;
     const struct prefix_node *b = second;
     const int order = slice_compare(a->prefix, b->prefix);
-    (void)context;
     return order != 0 ? order : a->position < b->position ? -1 : 1;
 }
 

@@ -101,9 +101,8 @@ static uint64_t hash_term(const struct term *term)
     return hash_bytes_seeded(term->text, term->size, term->space);
 }
 
-static int compare_terms(const void *a, const void *b, void *context)
+static int compare_terms(const void *a, const void *b, void *)
 {
-    (void)context;
     return ((const struct counted_term *)a)->hash < ((const struct counted_term *)b)->hash ? -1 : 1;
 }
 

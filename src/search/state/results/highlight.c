@@ -250,9 +250,8 @@ static void append_excerpt(struct highlighter *highlighter, struct slice text)
     }
 }
 
-static int on_compare_places(const void *a, const void *b, void *context)
+static int on_compare_places(const void *a, const void *b, void *)
 {
-    (void)context;
     return ((const struct fragment *)a)->begin < ((const struct fragment *)b)->begin ? -1 : 1;
 }
 

@@ -20,10 +20,9 @@ static void emit_add(struct emitter *out, struct emitter_key key, const struct e
     }
 }
 
-static void emit_remove(struct emitter *out, struct emitter_key key, const struct collection *after,
+static void emit_remove(struct emitter *out, struct emitter_key key, const struct collection *,
                         const struct element *element)
 {
-    (void)after;
     emitter_key_command(out, "FT.SUGDEL", key);
     emitter_bytes(out, suggestion_decode(element).text);
 }

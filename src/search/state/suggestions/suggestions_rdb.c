@@ -27,11 +27,10 @@ static void put_string(struct buf *out, struct slice string)
     buf_put_u8(out, 0);
 }
 
-void suggestions_dump(const struct item *item, uint64_t time_ms, uint8_t rdb_type, struct buf *out)
+void suggestions_dump(const struct item *item, uint64_t time_ms, uint8_t, struct buf *out)
 {
     const struct collection dictionary = collection_of_item(item, time_ms);
     struct elements_place place;
-    (void)rdb_type;
     rdb_put_length(out, RDB_MODULE_UNSIGNED);
     rdb_put_length(out, collection_length(&dictionary));
     elements_seek(&dictionary.elements, 0, &place);
