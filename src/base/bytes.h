@@ -45,6 +45,14 @@ static inline struct slice slice_after(struct slice bytes, size_t size)
     return slice_of(bytes.data + size, bytes.size - size);
 }
 
+/* Like memcpy, but also for an empty slice whose data is NULL. */
+static inline void slice_copy(void *to, struct slice bytes)
+{
+    if (bytes.size > 0) {
+        memcpy(to, bytes.data, bytes.size);
+    }
+}
+
 bool slice_equal(struct slice a, struct slice b);
 
 /* Compares unsigned bytes lexicographically. A prefix comes before the longer slice. Returns <0, 0

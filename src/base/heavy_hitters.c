@@ -78,8 +78,7 @@ void heavy_hitters_add(struct heavy_hitters *hitters, struct slice name, unsigne
     memset(hitter->counts, 0, sizeof hitter->counts);
     hitter->rank += weight;
     hitter->counts[kind] = weight;
-    buf_clear(&hitter->name);
-    buf_append_slice(&hitter->name, name);
+    buf_set(&hitter->name, name);
     hash_table_insert(&hitters->by_name, &hitter->hashed, hash);
     heap_push(&hitters->by_rank, &hitter->ranked, hitter->rank);
 }

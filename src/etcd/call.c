@@ -127,9 +127,7 @@ struct etcd_call *call_open(struct client_connection *connection, const struct c
     const struct slice token = without_scheme(head->token);
     const size_t state_size = head->method->state_size;
     struct open_call *open = memory_new(1, sizeof *open + state_size + token.size);
-    if (token.size > 0) {
-        memcpy(open->bytes + state_size, token.data, token.size);
-    }
+    slice_copy(open->bytes + state_size, token);
     open->call = (struct etcd_call){
         .method = head->method,
         .front = front,

@@ -73,8 +73,7 @@ static bool walk_keys(struct etcd_call *call, int64_t id, int *work, etcd_step *
             protobuf_put_message(&state->fields, LEFT_KEYS, key);
         }
         if (++*work >= LISTED_PER_STEP) {
-            buf_clear(&state->last_key);
-            buf_append_slice(&state->last_key, key);
+            buf_set(&state->last_key, key);
             etcd_await_turn(call, 0, step);
             return false;
         }

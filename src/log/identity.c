@@ -26,9 +26,7 @@ void identity_encode(const struct identity *identity, struct slice initial_membe
     put_u64(at + AT_CLUSTER, identity->cluster_id);
     put_u64(at + AT_NODE, identity->node_id);
     put_u64(at + AT_INCARNATION, identity->incarnation);
-    if (initial_members.size > 0) {
-        memcpy(at + IDENTITY_HEADER_SIZE, initial_members.data, initial_members.size);
-    }
+    slice_copy(at + IDENTITY_HEADER_SIZE, initial_members);
     put_u64(at, hash_bytes(at + AT_MAGIC, size - AT_MAGIC));
 }
 

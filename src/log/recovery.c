@@ -307,8 +307,7 @@ static void identity_read(struct storage_recovery *recovery)
         return;
     }
     storage->identity = *found;
-    buf_clear(&storage->initial_members);
-    buf_append_slice(&storage->initial_members, buf_slice(&recovery->dir.initial_members));
+    buf_set(&storage->initial_members, buf_slice(&recovery->dir.initial_members));
     check_files(recovery);
 }
 

@@ -309,8 +309,7 @@ void storage_receive_bytes(struct storage *storage, uint64_t offset, struct slic
         refuse(receiver, "a snapshot block has an unexpected offset or size");
         return;
     }
-    buf_clear(&receiver->bytes);
-    buf_append_slice(&receiver->bytes, bytes);
+    buf_set(&receiver->bytes, bytes);
     snapshot_tempfile_append(&receiver->tempfile, buf_slice(&receiver->bytes));
 }
 

@@ -43,8 +43,7 @@ uint64_t snapshot_list_add(struct snapshot_list *snapshots, const struct snapsho
     snapshots->is_missing = false;
     snapshots->newest = *header;
     snapshots->newest_size = size;
-    buf_clear(&snapshots->membership);
-    buf_append_slice(&snapshots->membership, membership);
+    buf_set(&snapshots->membership, membership);
     return gone;
 }
 

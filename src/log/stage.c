@@ -37,9 +37,7 @@ void storage_append_parts(struct storage *storage, struct entry entry, const str
     uint8_t *at = stage(storage, entry_encoded_size(size));
     entry.payload = slice_of(at + ENTRY_HEADER_SIZE, 0);
     for (size_t i = 0; i < count; entry.payload.size += parts[i++].size) {
-        if (parts[i].size > 0) {
-            memcpy(at + entry_encoded_size(entry.payload.size), parts[i].data, parts[i].size);
-        }
+        slice_copy(at + entry_encoded_size(entry.payload.size), parts[i]);
     }
     entry_encode(&entry, at);
 }

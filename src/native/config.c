@@ -62,9 +62,7 @@ static char *copy_text(struct slice text)
         return NULL;
     }
     char *copy = memory_new(1, text.size + 1);
-    if (text.size > 0) {
-        memcpy(copy, text.data, text.size);
-    }
+    slice_copy(copy, text);
     return copy;
 }
 

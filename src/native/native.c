@@ -99,8 +99,7 @@ static void put_health(const struct client_connection *connection,
     struct buf sentence = {0};
     for (size_t i = 0; i < shown.health.finding_count; i++) {
         struct admin_finding *finding = &shown.health.findings[i];
-        buf_clear(&sentence);
-        buf_append_slice(&sentence, finding->sentence);
+        buf_set(&sentence, finding->sentence);
         features_put_finding_details(connection, finding->problem, &sentence);
         if (sentence.size > finding->sentence.size) {
             finding->sentence = buf_slice(&sentence);

@@ -156,8 +156,7 @@ static void on_predecessor(struct etcd_call *call, const struct etcd_reply *txn)
     } else if (key.size == 0 || MUTATION(lock_without_waiting)) {
         contender->on_won(call, txn->revision);
     } else {
-        buf_clear(&contender->predecessor);
-        buf_append_slice(&contender->predecessor, key);
+        buf_set(&contender->predecessor, key);
         contender->awaited.key = buf_slice(&contender->predecessor);
         etcd_watches_add(watches, view_map(call->front->node), &contender->awaited);
     }
@@ -222,8 +221,7 @@ static void put_key(struct etcd_call *call)
 {
     struct contender *contender = call->state;
     struct buf txn = {0};
-    buf_clear(&contender->key);
-    buf_append_slice(&contender->key, buf_slice(&contender->name));
+    buf_set(&contender->key, buf_slice(&contender->name));
     buf_print(&contender->key, "/%" PRIx64, (uint64_t)contender->lease);
     const struct slice key = buf_slice(&contender->key);
     contest_if_created(key, 0, &txn);

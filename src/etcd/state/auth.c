@@ -22,9 +22,7 @@ struct slice auth_key(enum auth_kind kind, struct slice name, uint8_t room[1 + A
 {
     CHECK(name.size <= AUTH_NAME_SIZE_MAX);
     room[0] = (uint8_t)kind;
-    if (name.size > 0) {
-        memcpy(room + 1, name.data, name.size);
-    }
+    slice_copy(room + 1, name);
     return slice_of(room, 1 + name.size);
 }
 
@@ -113,8 +111,7 @@ static struct slice key_behind(struct span span, struct buf *room)
     if (!span_is_one_key(span)) {
         return span.range_end;
     }
-    buf_clear(room);
-    buf_append_slice(room, span.key);
+    buf_set(room, span.key);
     buf_put_u8(room, 0);
     return buf_slice(room);
 }

@@ -436,8 +436,7 @@ enum etcd_error auth_import(struct writer *writer, struct slice message)
         for (struct reader reader = reader_of(buf_slice(&items)); reader.left > 0;) {
             const enum auth_kind kind = (enum auth_kind)reader_u8(&reader);
             const struct slice name = reader_sized(&reader);
-            buf_clear(edit.value);
-            buf_append_slice(edit.value, reader_sized(&reader));
+            buf_set(edit.value, reader_sized(&reader));
             (void)store(&edit, kind, name);
         }
         store_facts(&edit, buf_slice(&secret));

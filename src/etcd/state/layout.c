@@ -303,8 +303,6 @@ struct slice lease_key(uint8_t letter, uint64_t number, struct slice rest, struc
     rest = shortened(rest);
     room->bytes[0] = letter;
     put_u64(room->bytes + 1, __builtin_bswap64(number));
-    if (rest.size > 0) {
-        memcpy(room->bytes + LEASE_PREFIX_SIZE, rest.data, rest.size);
-    }
+    slice_copy(room->bytes + LEASE_PREFIX_SIZE, rest);
     return slice_of(room->bytes, LEASE_PREFIX_SIZE + rest.size);
 }

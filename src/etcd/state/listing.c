@@ -159,8 +159,7 @@ static void walk(struct listing *listing, struct step *step)
         if (found == VIEW_END || (span_is_one_key(span) && listing->phase == LISTING_WALKING)) {
             listing->phase = listing->sorts ? LISTING_SORTING : LISTING_DONE;
         } else if (is_over(listing, step)) {
-            buf_clear(&listing->last_key);
-            buf_append_slice(&listing->last_key, pair.key);
+            buf_set(&listing->last_key, pair.key);
             return;
         }
     }

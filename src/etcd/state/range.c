@@ -161,8 +161,7 @@ static bool hash_keys(struct etcd_hash *hash, const struct keyspace *keyspace)
             add_encoded(hash);
         }
         if (hash->work + view.work >= HASH_STEP_WORK) {
-            buf_clear(&hash->last_key);
-            buf_append_slice(&hash->last_key, pair.key);
+            buf_set(&hash->last_key, pair.key);
             return false;
         }
     }

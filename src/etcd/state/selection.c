@@ -56,9 +56,7 @@ static struct candidate *candidate_new(const struct rank *rank)
         memory_grow(NULL, sizeof *candidate + rank->key.size + rank->value.size);
     uint8_t *value = candidate->bytes + rank->key.size;
     memcpy(candidate->bytes, rank->key.data, rank->key.size);
-    if (rank->value.size > 0) {
-        memcpy(value, rank->value.data, rank->value.size);
-    }
+    slice_copy(value, rank->value);
     candidate->rank = (struct rank){
         .number = rank->number,
         .value = slice_of(value, rank->value.size),

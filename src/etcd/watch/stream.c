@@ -100,9 +100,7 @@ static struct watch *watch_new(struct watch_stream *stream, struct slice request
 {
     struct watch *watch = memory_new(1, watch_size(key, end));
     memcpy(watch->range_bytes, key.data, key.size);
-    if (end.size > 0) {
-        memcpy(watch->range_bytes + key.size, end.data, end.size);
-    }
+    slice_copy(watch->range_bytes + key.size, end);
     watch->range.key = slice_of(watch->range_bytes, key.size);
     watch->range.end = slice_of(watch->range_bytes + key.size, end.size);
     watch->range.on_change = on_change;

@@ -57,9 +57,7 @@ void call_queue_put(struct call_queue *queue, call_fn function, void *subject, i
     }
     uint8_t *at = queue->last->data + queue->write_offset;
     memcpy(at, &call, sizeof call);
-    if (bytes.size > 0) {
-        memcpy(at + sizeof call, bytes.data, bytes.size);
-    }
+    slice_copy(at + sizeof call, bytes);
     queue->write_offset += space_for(bytes.size);
     queue->put_count++;
     if (queue->gathered_count++ == 0 && queue->on_first != NULL) {

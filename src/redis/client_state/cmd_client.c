@@ -17,12 +17,6 @@
 
 enum { NAME_SIZE_MAX = 4096 };
 
-static void set_buffer(struct buf *buf, struct slice value)
-{
-    buf_clear(buf);
-    buf_append_slice(buf, value);
-}
-
 /* CLIENT LIST separates its fields by spaces, so names must not contain any. */
 static bool is_name(struct slice text)
 {
@@ -46,7 +40,7 @@ bool client_set_name(struct redis_connection *redis, struct slice name,
             false, writer,
             "ERR Client names cannot contain spaces, newlines or special characters.");
     }
-    set_buffer(&redis->name, name);
+    buf_set(&redis->name, name);
     return true;
 }
 
@@ -343,8 +337,8 @@ static void cmd_client_setinfo(const struct handler_call *call)
         resp_error(call->writer, "ERR %s cannot contain spaces, newlines or special characters.",
                    sets_name ? "lib-name" : "lib-ver");
     } else {
-        set_buffer(sets_name ? &call->redis->library : &call->redis->library_version,
-                   request->arguments[3]);
+        buf_set(sets_name ? &call->redis->library : &call->redis->library_version,
+                request->arguments[3]);
         resp_status(call->writer, "OK");
     }
 }

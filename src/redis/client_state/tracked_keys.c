@@ -46,9 +46,7 @@ static struct tracked_key *new_key(struct tracked_keys *keys, struct slice name)
 {
     struct tracked_key *key = memory_new(1, sizeof *key + name.size);
     key->size = (uint32_t)name.size;
-    if (name.size > 0) {
-        memcpy(key->key, name.data, name.size);
-    }
+    slice_copy(key->key, name);
     list_init(&key->link);
     list_push(&keys->all, &key->link);
     hash_table_insert(&keys->table, &key->node, hash_bytes(name.data, name.size));

@@ -80,9 +80,7 @@ static struct tracked_prefix *new_prefix(struct tracked_prefixes *prefixes, stru
 {
     struct tracked_prefix *prefix = memory_new(1, sizeof *prefix + text.size);
     prefix->size = (uint32_t)text.size;
-    if (text.size > 0) {
-        memcpy(prefix->text, text.data, text.size);
-    }
+    slice_copy(prefix->text, text);
     list_init(&prefix->written);
     list_init(&prefix->clients);
     hash_table_insert(&prefixes->table, &prefix->node, hash_bytes(text.data, text.size));

@@ -52,9 +52,7 @@ static struct channel *add_channel(struct subscriptions *subscriptions, enum cha
     list_init(&channel->remotes);
     channel->kind = kind;
     channel->name_size = (uint32_t)name.size;
-    if (name.size > 0) {
-        memcpy(channel->name, name.data, name.size);
-    }
+    slice_copy(channel->name, name);
     hash_table_insert(&subscriptions->channels, &channel->node,
                       hash_bytes_seeded(name.data, name.size, kind));
     return channel;

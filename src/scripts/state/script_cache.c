@@ -74,9 +74,7 @@ void script_cache_add(struct script_cache *cache, struct slice text,
     uint8_t *copy =
         lru_cache_put(&cache->texts, slice_of(digest, SCRIPT_DIGEST_SIZE), 1 + text.size);
     copy[0] = SECRECY_UNKNOWN;
-    if (text.size > 0) {
-        memcpy(copy + 1, text.data, text.size);
-    }
+    slice_copy(copy + 1, text);
 }
 
 bool script_cache_find(struct script_cache *cache, struct slice digest, struct slice *ret_text)

@@ -127,8 +127,7 @@ void script_state_exceed(struct script_state *state, struct slice text)
     if (state->stop == STOP_NONE) {
         state->stop = STOP_LIMIT;
         state->limit_code = "ERR";
-        buf_clear(&state->limit_text);
-        buf_append_slice(&state->limit_text, text);
+        buf_set(&state->limit_text, text);
     }
 }
 

@@ -114,9 +114,7 @@ const struct command_row *redis_find(const struct redis_index *index,
     if (second.size > sizeof name - (size_t)size) {
         return NULL;
     }
-    if (second.size > 0) {
-        memcpy(name + size, second.data, second.size);
-    }
+    slice_copy(name + size, second);
     return redis_find_name(index, slice_of(name, (size_t)size + second.size));
 }
 

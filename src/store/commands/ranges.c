@@ -123,9 +123,7 @@ void put_last_key(struct buf *page, struct slice key)
         memmove(page->data + 4 + key.size, page->data, before);
     }
     put_u32(page->data, (uint32_t)key.size);
-    if (key.size > 0) {
-        memcpy(page->data + 4, key.data, key.size);
-    }
+    slice_copy(page->data + 4, key);
 }
 
 /* Whether the key exists, and has the type of value that a MATCH asks for. */

@@ -444,9 +444,7 @@ void reply_encode(const struct reply *reply, struct buf *out)
     put_u64(at + 8, reply->revision);
     put_u64(at + 16, reply->count);
     put_u32(at + 24, (uint32_t)reply->data.size);
-    if (reply->data.size > 0) {
-        memcpy(at + REPLY_HEADER_SIZE, reply->data.data, reply->data.size);
-    }
+    slice_copy(at + REPLY_HEADER_SIZE, reply->data);
 }
 
 int reply_decode(struct slice bytes, struct reply *ret_reply)

@@ -261,8 +261,7 @@ static void set_group(struct key_group *group, const struct key_group *figures, 
     const struct buf buffer = group->name;
     *group = *figures;
     group->name = buffer;
-    buf_clear(&group->name);
-    buf_append_slice(&group->name, name);
+    buf_set(&group->name, name);
 }
 
 /* Inserts a copy of the group if it is among the `count_max` largest. */
@@ -318,8 +317,7 @@ static void open_groups(struct breakdown *breakdown, struct slice name)
         set_group(open, &(struct key_group){.is_key = !is_prefix}, head_of(name, size));
         parent = open;
     }
-    buf_clear(&breakdown->last_name);
-    buf_append_slice(&breakdown->last_name, head);
+    buf_set(&breakdown->last_name, head);
 }
 
 static void add_to(struct key_group *group, const struct key_memory *key)

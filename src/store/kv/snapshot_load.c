@@ -144,8 +144,7 @@ static bool begin_key(struct kv_load *load, struct slice key)
         (load->has_last_key && slice_compare(buf_slice(&load->last_key), key) >= 0)) {
         return false;
     }
-    buf_clear(&load->last_key);
-    buf_append_slice(&load->last_key, key);
+    buf_set(&load->last_key, key);
     load->has_last_key = true;
     return true;
 }

@@ -98,8 +98,7 @@ static inline struct element_value element_value_keep(struct store *store,
     if (value.is_large) {
         return large_value_keep(store, value);
     }
-    buf_clear(&store->value);
-    buf_append_slice(&store->value, value.bytes);
+    buf_set(&store->value, value.bytes);
     return (struct element_value){.bytes = buf_slice(&store->value)};
 }
 

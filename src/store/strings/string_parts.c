@@ -127,9 +127,7 @@ static void overlay(struct store *store, const struct command *command, struct r
         reply->revision = store->map.revision;
     } else {
         uint8_t *edited = string_edit_begin(store, &place, item, size);
-        if (bytes.size > 0) {
-            memcpy(edited + offset, bytes.data, bytes.size);
-        }
+        slice_copy(edited + offset, bytes);
         string_edit_end(store, command->key, &place, item, reply);
     }
     reply->count = size;

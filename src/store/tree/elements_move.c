@@ -150,8 +150,7 @@ bool items_move_step(struct items *items, struct move_cursor *cursor)
     }
     struct elements_place place;
     elements_seek(&items->elements, cursor->ranks[0], &place);
-    buf_clear(&cursor->key);
-    buf_append_slice(&cursor->key, items_at(items, &place, &room)->key);
+    buf_set(&cursor->key, items_at(items, &place, &room)->key);
     return false;
 }
 

@@ -29,9 +29,7 @@ static uint8_t *write_part(uint8_t *at, struct slice part)
         put_u32(at + 1, (uint32_t)part.size);
         at += 5;
     }
-    if (part.size > 0) {
-        memcpy(at, part.data, part.size);
-    }
+    slice_copy(at, part);
     return at + part.size;
 }
 
@@ -58,9 +56,7 @@ uint8_t *element_write_last(uint8_t *at, const struct element *element, bool has
         put_u64(at, element->expires_ms);
         at += EXPIRY_SIZE;
     }
-    if (last.size > 0) {
-        memcpy(at, last.data, last.size);
-    }
+    slice_copy(at, last);
     return at + last.size;
 }
 
@@ -152,9 +148,7 @@ static struct elements_leaf *leaf_allocate(size_t size, size_t count, unsigned h
 struct elements_node *leaf_new(struct slice bytes, size_t count, unsigned holds)
 {
     struct elements_leaf *leaf = leaf_allocate(bytes.size, count, holds);
-    if (bytes.size > 0) {
-        memcpy(leaf->bytes, bytes.data, bytes.size);
-    }
+    slice_copy(leaf->bytes, bytes);
     return &leaf->node;
 }
 

@@ -64,8 +64,7 @@ void acl_log_add(struct acl_log *log, const struct acl_event *event, uint64_t no
     struct acl_entry *entry = take_entry(log, event, now_ms);
     entry->count++;
     entry->time_ms = now_ms;
-    buf_clear(&entry->client);
-    buf_append_slice(&entry->client, event->client);
+    buf_set(&entry->client, event->client);
     entry->older = log->newest;
     log->newest = entry;
     log->count++;

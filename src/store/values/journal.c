@@ -109,9 +109,7 @@ static uint8_t *put_key(struct buf *section, size_t prefix_size, struct slice ke
 {
     uint8_t *at = buf_extend(section, prefix_size + sizeof(uint32_t) + key.size);
     put_u32(at + prefix_size, (uint32_t)key.size);
-    if (key.size > 0) {
-        memcpy(at + prefix_size + sizeof(uint32_t), key.data, key.size);
-    }
+    slice_copy(at + prefix_size + sizeof(uint32_t), key);
     return at;
 }
 

@@ -226,8 +226,7 @@ bool link_next_record(const struct map *map, const char *link, struct buf *name,
     if (exists) {
         buf_clear(name);
         buf_append(name, item->key.data + name_at, item->key.size - name_at);
-        buf_clear(value);
-        buf_append_slice(value, item->value);
+        buf_set(value, item->value);
     }
     buf_done(&from);
     return exists;

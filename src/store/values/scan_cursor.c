@@ -137,8 +137,7 @@ static struct fields decode(uint64_t cursor)
 
 static void set_position(struct slice prefix, uint8_t byte, struct buf *ret_position)
 {
-    buf_clear(ret_position);
-    buf_append_slice(ret_position, prefix);
+    buf_set(ret_position, prefix);
     buf_put_u8(ret_position, byte);
 }
 

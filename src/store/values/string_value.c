@@ -229,9 +229,7 @@ size_t string_value_write_key(struct map *map, struct slice key, size_t offset, 
         string_value_store(map, &place, key, &string, expires_ms);
     } else {
         uint8_t *changed = flatten(&string, size);
-        if (bytes.size > 0) {
-            memcpy(changed + offset, bytes.data, bytes.size);
-        }
+        slice_copy(changed + offset, bytes);
         map_put(map, &place, key, slice_of(changed, size), expires_ms);
         free(changed);
     }

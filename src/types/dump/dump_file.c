@@ -65,8 +65,7 @@ static void put_functions(struct dump_file *file)
             buf_put_u8(&file->out, RDB_FUNCTION);
             rdb_put_string(&file->out, code);
         }
-        buf_clear(&after);
-        buf_append_slice(&after, name);
+        buf_set(&after, name);
     }
     buf_done(&after);
 }

@@ -53,19 +53,13 @@ static bool begin_part(struct load_arguments *load)
     return true;
 }
 
-static void keep(struct buf *kept, struct slice part)
-{
-    buf_clear(kept);
-    buf_append_slice(kept, part);
-}
-
 static void note_part(struct load_arguments *load, struct slice part)
 {
     if (part.data[0] == STREAM_PART_GROUP) {
-        keep(&load->group, part);
+        buf_set(&load->group, part);
         buf_clear(&load->consumer);
     } else if (part.data[0] == STREAM_PART_CONSUMER) {
-        keep(&load->consumer, part);
+        buf_set(&load->consumer, part);
     } else if (part.data[0] != STREAM_PART_PENDING) {
         buf_clear(&load->group);
         buf_clear(&load->consumer);

@@ -155,8 +155,7 @@ void synonym_trees_flatten(struct map *map)
     struct buf key = {0};
     for (struct item item;
          map_next_stored(map, INDEXES_DATABASE, buf_slice(&key), &item) != NULL;) {
-        buf_clear(&key);
-        buf_append_slice(&key, item.key);
+        buf_set(&key, item.key);
         if (index_item_is_tree(&item)) {
             struct buf list = {0};
             map_put_in(map, INDEXES_DATABASE, buf_slice(&key), index_item_value(&item, &list));

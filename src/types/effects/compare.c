@@ -263,8 +263,7 @@ static void compare_indexes(struct emitter *out, const struct items *before,
         struct item new = {0};
         (void)item_of(&diff.before, &old);
         (void)item_of(&diff.after, &new);
-        buf_clear(&record);
-        buf_append_slice(&record, slice_of_string(INDEX_RECORD_NAME));
+        buf_set(&record, slice_of_string(INDEX_RECORD_NAME));
         put_index_change(diff.after.has_element ? new.key : old.key, &old, &new, &record);
         if (record.size > strlen(INDEX_RECORD_NAME)) {
             emitter_command(out, "PING");

@@ -159,8 +159,7 @@ static void store_root(struct splice *splice, struct buf *links)
         if (!node_is_branch(child)) {
             break;
         }
-        buf_clear(links);
-        buf_append_slice(links, child);
+        buf_set(links, child);
         put_node(splice, only.number, slice_of(NULL, 0));
     }
     put_node(splice, ROOT_NODE, buf_slice(links));

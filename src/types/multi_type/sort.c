@@ -259,8 +259,7 @@ static int compare_texts(const void *a, const void *b, void *context)
 /* Reads a weight up to a zero byte. */
 static bool parse_weight(struct store *store, struct slice text, double *ret_number)
 {
-    buf_clear(&store->value);
-    buf_append_slice(&store->value, text);
+    buf_set(&store->value, text);
     buf_put_u8(&store->value, 0);
     return number_parse_weight((const char *)store->value.data, ret_number);
 }

@@ -53,9 +53,7 @@ static void order_key_init(struct order_key *key, uint64_t order, struct slice m
     prefault(at, size);
     order = htobe64(order);
     memcpy(at, &order, sizeof order);
-    if (member.size > 0) {
-        memcpy(at + SCORE_SIZE, member.data, member.size);
-    }
+    slice_copy(at + SCORE_SIZE, member);
     key->key = slice_of(at, size);
 }
 

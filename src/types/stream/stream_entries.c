@@ -322,8 +322,7 @@ static bool extend_block(const struct element *block, struct stream_id id, struc
         return false;
     }
     struct reader names = reader_of(slice_of(bytes + BLOCK_NAMES, block->value.size - BLOCK_NAMES));
-    buf_clear(scratch);
-    buf_append_slice(scratch, block->value);
+    buf_set(scratch, block->value);
     scratch->data[BLOCK_LIVE]++;
     put_entry(scratch, first, id, has_same_names(&names, fields, count), fields, count);
     return true;

@@ -240,9 +240,7 @@ static void cache_library(struct run *run)
     const size_t size = image_size(run) + variables.size;
     uint8_t *image = lru_cache_put(&run->interpreter->images, run->script->text, size);
     save_image(run, image);
-    if (variables.size > 0) {
-        memcpy(image + image_size(run), variables.data, variables.size);
-    }
+    slice_copy(image + image_size(run), buf_slice(&variables));
     buf_done(&variables);
     note_image(run, slice_of(image, size));
 }

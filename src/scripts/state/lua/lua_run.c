@@ -343,9 +343,7 @@ uint8_t *scratch_add(lua_State *lua, uint64_t size)
 
 void scratch_put(lua_State *lua, struct slice bytes)
 {
-    if (bytes.size > 0) {
-        memcpy(scratch_add(lua, bytes.size), bytes.data, bytes.size);
-    }
+    slice_copy(scratch_add(lua, bytes.size), bytes);
 }
 
 void scratch_push(lua_State *lua)

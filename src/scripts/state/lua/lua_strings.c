@@ -91,9 +91,7 @@ static struct string *add_string(struct thread *lua, struct slice text, uint32_t
         .hash = hash,
         .size = text.size,
     };
-    if (text.size > 0) {
-        memcpy(bytes, text.data, text.size);
-    }
+    slice_copy(bytes, text);
     bytes[text.size] = 0;
     link_string(global, string);
     global->string_count++;

@@ -18,9 +18,7 @@ static struct slice key_of(enum catalog_kind kind, struct slice name, uint8_t ro
 {
     CHECK(name.size <= INDEX_NAME_SIZE_MAX);
     room[0] = (uint8_t)kind;
-    if (name.size > 0) {
-        memcpy(room + 1, name.data, name.size);
-    }
+    slice_copy(room + 1, name);
     return slice_of(room, 1 + name.size);
 }
 

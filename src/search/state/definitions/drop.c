@@ -91,8 +91,7 @@ static void delete_marked(struct drop *drop, struct slice prefix)
         CHECK(drop->visited / 8 < drop->marks.size);
         const bool is_marked = (drop->marks.data[drop->visited / 8] >> drop->visited % 8 & 1) != 0;
         if (is_marked) {
-            buf_clear(&key);
-            buf_append_slice(&key, item->key);
+            buf_set(&key, item->key);
             map_delete(map, item);
             (void)map_lazy_free_step(map, FREED_NODES); /* Notifications reuse that memory. */
             items_seek(items, buf_slice(&key), &place);

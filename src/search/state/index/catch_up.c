@@ -217,8 +217,7 @@ struct search_index *catch_up_expired(struct catch_up *run, struct search_index 
     for (const struct key_record *record;
          catch_up_may_continue(run) && index->freeze_count == 0 &&
          (record = index_first_expired(index, &run->store->map)) != NULL;) {
-        buf_clear(&key);
-        buf_append_slice(&key, record_key(record));
+        buf_set(&key, record_key(record));
         catch_up_borrow(run, buf_slice(&key));
         index = catch_up_key(run, index, buf_slice(&key), NULL);
     }
@@ -301,8 +300,7 @@ static uint64_t count_keys(const struct schema *schema, const struct items *item
     uint64_t count = 0;
     struct buf last = {0};
     for (size_t i = 0; i < schema->prefix_count; i++) {
-        buf_clear(&last);
-        buf_append_slice(&last, schema->prefixes[i]);
+        buf_set(&last, schema->prefixes[i]);
         buf_put_u64(&last, UINT64_MAX);
         count += items_rank(items, buf_slice(&last)) - items_rank(items, schema->prefixes[i]);
     }
@@ -378,8 +376,7 @@ static struct search_index *scan_prefix(struct catch_up *run, struct search_inde
             return index;
         }
         if (!may_read || index_load_is_starved(index->load)) {
-            buf_clear(&scan->next_key);
-            buf_append_slice(&scan->next_key, item->key);
+            buf_set(&scan->next_key, item->key);
             return index;
         }
     }

@@ -115,9 +115,7 @@ static struct key_record *new_record(struct search_index *index, struct slice ke
     *record = (struct key_record){.expires_ms = UINT64_MAX,
                                   .key_size = (uint32_t)key.size,
                                   .cell_count = (uint32_t)cell_count};
-    if (cells.size > 0) {
-        memcpy(record->cells, cells.data, cells.size);
-    }
+    slice_copy(record->cells, cells);
     record->id = id_table_add(&index->records, &record->node, hash_of(index, key), &index->memory);
     if (key.size > 0) {
         memcpy(record->cells + cell_count, key.data, key.size);

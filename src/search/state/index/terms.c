@@ -48,9 +48,7 @@ struct term *term_obtain(struct search_index *index, uint32_t space, struct slic
     }
     term = counted_resize(NULL, 0, size_of(text.size), &index->memory);
     *term = (struct term){.size = (uint32_t)text.size, .space = (uint16_t)space};
-    if (text.size > 0) {
-        memcpy(term->text, text.data, text.size);
-    }
+    slice_copy(term->text, text);
     term->id =
         id_table_add(&index->terms, &term->node, hash_of(index, space, text), &index->memory);
     if (space <= SPACE_WORDS) {

@@ -167,8 +167,7 @@ void query_parse_nearest(struct query_parser *parser)
     parse_nearest_options(parser, vector);
     if (vector->distance_name.size == 0) {
         struct buf *text = &parser->unescaped;
-        buf_clear(text);
-        buf_append_slice(text, slice_of_string("__"));
+        buf_set(text, slice_of_string("__"));
         buf_append_slice(text, vector->field->name);
         buf_append_slice(text, slice_of_string("_score"));
         name_distance(parser, vector, buf_slice(text));

@@ -179,9 +179,7 @@ static struct slice key_of(struct slice text, uint8_t room[SUGGESTION_KEY_SIZE_M
 {
     const size_t size = case_fold_text(text, room);
     room[size] = 0;
-    if (text.size > 0) {
-        memcpy(room + size + 1, text.data, text.size);
-    }
+    slice_copy(room + size + 1, text);
     return slice_of(room, size + 1 + text.size);
 }
 

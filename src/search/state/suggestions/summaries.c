@@ -14,9 +14,7 @@ static struct slice set_block_key(struct block_key *block, uint8_t level, struct
 {
     CHECK(key.size < sizeof block->bytes);
     block->bytes[0] = level;
-    if (key.size > 0) {
-        memcpy(block->bytes + 1, key.data, key.size);
-    }
+    slice_copy(block->bytes + 1, key);
     block->size = 1 + key.size;
     return slice_of(block->bytes, block->size);
 }
