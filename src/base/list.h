@@ -42,6 +42,20 @@ static inline void list_push(struct list *list, struct list *node)
     list->prev = node;
 }
 
+/* Appends a node that has not been initialized. */
+static inline void list_push_new(struct list *list, struct list *node)
+{
+    list_init(node);
+    list_push(list, node);
+}
+
+/* Appends a node, and first removes it from the list that it is in, if any. */
+static inline void list_move_node(struct list *list, struct list *node)
+{
+    list_remove(node);
+    list_push(list, node);
+}
+
 /* Moves all nodes to the end of the list `to`. */
 static inline void list_move(struct list *to, struct list *from)
 {

@@ -76,8 +76,7 @@ uint8_t *lru_cache_put(struct lru_cache *cache, struct slice key, size_t value_s
     struct lru_entry *entry = memory_grow(NULL, size);
     *entry = (struct lru_entry){.key_size = key.size, .value_size = value_size};
     memcpy(entry->bytes, key.data, key.size);
-    list_init(&entry->link);
-    list_push(&cache->by_use, &entry->link);
+    list_push_new(&cache->by_use, &entry->link);
     hash_table_insert(&cache->table, &entry->node, hash_bytes(key.data, key.size));
     cache->size += size;
     return entry->bytes + key.size;
@@ -87,8 +86,7 @@ bool lru_cache_find(struct lru_cache *cache, struct slice key, struct slice *ret
 {
     struct lru_entry *entry = find(cache, key);
     if (entry != NULL) {
-        list_remove(&entry->link);
-        list_push(&cache->by_use, &entry->link);
+        list_move_node(&cache->by_use, &entry->link);
         *ret_value = slice_of(entry->bytes + entry->key_size, entry->value_size);
     }
     return entry != NULL;

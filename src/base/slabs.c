@@ -323,8 +323,7 @@ static void choose_whether_to_empty(struct slab *slab)
     slabs->promised += needed;
     slab->is_emptying = true;
     size_class->emptying_count++;
-    list_remove(&slab->link);
-    list_push(&slabs->emptying, &slab->link);
+    list_move_node(&slabs->emptying, &slab->link);
 }
 
 void *slabs_move(void *block, size_t size)

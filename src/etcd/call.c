@@ -143,9 +143,8 @@ struct etcd_call *call_open(struct client_connection *connection, const struct c
     open->stream = stream;
     open->stats = call_stats_begin(&front->etcd->stats, head->method);
     open->started_us = io_now_us(front->io);
-    list_init(&open->link);
     list_init(&open->cramped);
-    list_push(&calls_of(front)->open, &open->link);
+    list_push_new(&calls_of(front)->open, &open->link);
     calls_of(front)->count++;
     io_timer_init(&open->deadline, on_deadline);
     if (head->timeout_us != 0) {

@@ -114,8 +114,7 @@ static void wait_for_next_request(struct keep_alive *keep_alive)
 {
     const struct front *front = keep_alive->call->front;
     keep_alive->due_ms = front_now_ms(front) + RENEWAL_DELAY_MS;
-    list_remove(&keep_alive->link);
-    list_push(&keep_alives_of(front)->waiting, &keep_alive->link);
+    list_move_node(&keep_alives_of(front)->waiting, &keep_alive->link);
 }
 
 static void ask(struct keep_alive *keep_alive)

@@ -121,8 +121,7 @@ void lookup_start(struct io *io, struct lookup *lookup, const char *host_port)
         io_timer_set(io, &lookup->timer, io_now_us(io));
         return;
     }
-    list_remove(&name->node);
-    list_push(&io->names, &name->node);
+    list_move_node(&io->names, &name->node);
     list_push(&name->lookups, &lookup->node);
     if (!name->is_resolving) {
         lookup->result = io->calls->query_start(io, &name->query, host_port);

@@ -84,8 +84,7 @@ void task_init(struct task *task, struct scheduler *scheduler, const struct task
         .kind = kind,
         .fiber = kind->stack_size == 0 ? fiber_new() : fiber_new_sized(kind->stack_size),
     };
-    list_init(&task->link);
-    list_push(&scheduler->tasks, &task->link);
+    list_push_new(&scheduler->tasks, &task->link);
 }
 
 void task_done(struct task *task)

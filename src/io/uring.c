@@ -60,8 +60,7 @@ void uring_start(struct uring *uring, struct uring_request *request)
     request->in_flight = true;
     uring->in_flight++;
     if (!list_empty(&uring->waiting) || !submit_one(uring, request)) {
-        list_init(&request->node);
-        list_push(&uring->waiting, &request->node);
+        list_push_new(&uring->waiting, &request->node);
     }
 }
 

@@ -268,8 +268,7 @@ void storage_read_start(struct storage *storage, struct storage_read *read, uint
         .size_max = size_max,
         .extent_count = extent_count,
     };
-    list_init(&job->node);
-    list_push(&storage->reads, &job->node);
+    list_push_new(&storage->reads, &job->node);
     io_timer_init(&job->timer, on_timer);
     if (extent_count > 0) {
         memcpy(job->extents, &storage->extents.at[position], extent_count * sizeof job->extents[0]);

@@ -73,8 +73,7 @@ void snapshot_work_begin(struct snapshot_work *work, struct storage *storage,
     CHECK(storage->state == STORAGE_OPEN);
     work->storage = storage;
     work->free = free_work;
-    list_init(&work->node);
-    list_push(&storage->snapshots.works, &work->node);
+    list_push_new(&storage->snapshots.works, &work->node);
 }
 
 void snapshot_work_end(struct snapshot_work *work)

@@ -141,8 +141,7 @@ static void take_due_waits(struct redis_server *server, uint64_t now_ms, struct 
         if (count >= NEWEST_WAITS && redis->waiting_since_ms + SHORT_WAIT_MS <= now_ms) {
             return;
         }
-        list_remove(last);
-        list_push(checked->next, last); /* before the first one */
+        list_move_node(checked->next, last); /* before the first one */
     }
 }
 
@@ -220,8 +219,7 @@ static void continue_later(struct client_connection *connection)
 {
     if (connection->out.is_sending && connection_is_clogged(connection)) {
         connection->awaits_send = true;
-        list_remove(&redis_of(connection)->ready);
-        list_push(&connection->front->redis->clogged, &redis_of(connection)->ready);
+        list_move_node(&connection->front->redis->clogged, &redis_of(connection)->ready);
     } else {
         redis_mark_ready(connection);
     }
@@ -324,8 +322,7 @@ static void take_bytes(struct client_connection *connection, struct slice bytes)
 
 void redis_mark_ready(struct client_connection *connection)
 {
-    list_remove(&redis_of(connection)->ready);
-    list_push(&connection->front->redis->ready, &redis_of(connection)->ready);
+    list_move_node(&connection->front->redis->ready, &redis_of(connection)->ready);
 }
 
 void redis_resume(struct kvapp_node *node)

@@ -323,10 +323,9 @@ void http2_stream_init(struct http2_stream *stream, struct http2_streams *stream
     stream->owner = owner;
     stream->streams = streams;
     stream->id = id;
-    list_init(&stream->link);
     list_init(&stream->ready);
     list_init(&stream->receiving);
-    list_push(&streams->all, &stream->link);
+    list_push_new(&streams->all, &stream->link);
     (void)nghttp2_session_set_stream_user_data(streams->session, id, stream);
 }
 

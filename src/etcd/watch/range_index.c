@@ -63,14 +63,12 @@ void range_index_add(struct range_index *index, struct indexed_range *range)
         group = memory_new(1, sizeof *group);
         group->prefix_size = size;
         list_init(&group->ranges);
-        list_init(&group->link);
-        list_push(&index->all, &group->link);
+        list_push_new(&index->all, &group->link);
         hash_table_insert(&index->groups, &group->node, hash);
         index->group_counts[size]++;
     }
     range->group = group;
-    list_init(&range->link);
-    list_push(&group->ranges, &range->link);
+    list_push_new(&group->ranges, &range->link);
 }
 
 void range_index_remove(struct range_index *index, struct indexed_range *range)

@@ -119,9 +119,8 @@ static struct watch *watch_new(struct watch_stream *stream, struct slice request
         watch->id = stream->next_id++;
     }
     hash_table_insert(&stream->by_id, &watch->node, hash_bytes(&watch->id, sizeof watch->id));
-    list_init(&watch->link);
     list_init(&watch->behind_link);
-    list_push(&stream->all, &watch->link);
+    list_push_new(&stream->all, &watch->link);
     stream->watches->bytes += watch_size(key, end);
     return watch;
 }
@@ -381,11 +380,10 @@ static void on_request(struct etcd_call *call, struct slice request)
     if (stream->call == NULL) {
         stream->call = call;
         stream->watches = &etcd_services_of(call->front)->watches;
-        list_init(&stream->link);
         list_init(&stream->ready_link);
         list_init(&stream->all);
         list_init(&stream->behind);
-        list_push(&stream->watches->streams, &stream->link);
+        list_push_new(&stream->watches->streams, &stream->link);
     }
     if (stream->requests.size > REQUESTS_BYTES_MAX) {
         (void)etcd_fail(call, ETCD_ERR_TOO_MANY_REQUESTS);

@@ -94,8 +94,7 @@ void large_replies_add(struct client_connection *connection, struct slice gaps)
     if (is_new) {
         reply->connection = connection;
         reply->renewed_ms = front_now_ms(front);
-        list_init(&reply->link);
-        list_push(&front->redis->large_replies->waiting, &reply->link);
+        list_push_new(&front->redis->large_replies->waiting, &reply->link);
         begin_gap(reply);
     }
     node_wake(front->node);

@@ -47,8 +47,7 @@ static struct tracked_key *new_key(struct tracked_keys *keys, struct slice name)
     struct tracked_key *key = memory_new(1, sizeof *key + name.size);
     key->size = (uint32_t)name.size;
     slice_copy(key->key, name);
-    list_init(&key->link);
-    list_push(&keys->all, &key->link);
+    list_push_new(&keys->all, &key->link);
     hash_table_insert(&keys->table, &key->node, hash_bytes(name.data, name.size));
     keys->size += memory_of(key);
     return key;

@@ -116,9 +116,8 @@ void tracked_prefixes_add(struct tracked_prefixes *prefixes, struct list *own, v
         struct tracked_prefix *prefix = find(prefixes, texts[i]);
         client->owner = owner;
         client->prefix = prefix != NULL ? prefix : new_prefix(prefixes, texts[i]);
-        list_init(&client->of_prefix);
         list_init(&client->of_client);
-        list_push(&client->prefix->clients, &client->of_prefix);
+        list_push_new(&client->prefix->clients, &client->of_prefix);
         list_push(at, &client->of_client); /* in front of the next larger one */
     }
 }

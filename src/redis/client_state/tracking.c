@@ -36,10 +36,9 @@ struct tracking_client *tracking_on(struct redis_connection *redis)
     }
     client = memory_new(1, sizeof *client);
     client->redis = redis;
-    list_init(&client->link);
     list_init(&client->prefixes);
     list_init(&client->unsure);
-    list_push(&tracking->clients, &client->link);
+    list_push_new(&tracking->clients, &client->link);
     redis->tracking = client;
     tracking->count++;
     if (tracking->count == 1) {

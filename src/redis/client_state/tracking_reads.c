@@ -243,8 +243,7 @@ static void add_copies(const struct redis_connection *redis, const struct buf *k
         const uint8_t database = reader_u8(&reader);
         const struct slice key = reader_sized(&reader);
         if (lacks == 0 && database == WRITTEN_ALL) {
-            list_remove(&redis->tracking->unsure);
-            list_push(&tracking->unsure, &redis->tracking->unsure);
+            list_move_node(&tracking->unsure, &redis->tracking->unsure);
             continue;
         }
         if (lacks == 0) {

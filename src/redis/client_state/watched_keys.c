@@ -103,8 +103,7 @@ void watched_keys_add_absent(struct watched_keys *keys, struct front *front, uin
     if (keys->absent == NULL) {
         keys->absent = &front->redis->absent_keys;
         keys->kv = view_keys(front->node);
-        list_init(&keys->link);
-        list_push(&keys->absent->owners, &keys->link);
+        list_push_new(&keys->absent->owners, &keys->link);
     }
     watched_keys_add(keys, database, name, 0);
     keys->newest->is_absent = true;

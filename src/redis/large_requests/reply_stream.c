@@ -217,8 +217,7 @@ static void run(struct front *front, struct reply_stream *stream, int64_t *budge
     *budget = stream->task.pauser.budget - (int64_t)stream->out.size / PAUSE_COPIED_BYTES;
     if (!stream->is_computing) {
         send_output(stream);
-        list_remove(&stream->link);
-        list_push(&front->redis->reply_streams, &stream->link);
+        list_move_node(&front->redis->reply_streams, &stream->link);
     }
     if (has_ended) {
         finish(front, stream);
@@ -272,8 +271,7 @@ static void step(struct front *front)
             run(front, stream, &budget);
             node_wake(front->node);
         } else {
-            list_remove(&stream->link);
-            list_push(&waiting, &stream->link);
+            list_move_node(&waiting, &stream->link);
         }
     }
     list_move(streams, &waiting);

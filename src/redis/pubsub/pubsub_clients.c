@@ -367,8 +367,7 @@ void pubsub_check_rules(struct pubsub_client *client)
     struct front *front = client->redis->connection->front;
     if (!rules_are_current(front) && !client->awaits_rules) {
         client->awaits_rules = true;
-        list_remove(&client->unsent);
-        list_push(&pubsub_of(front)->awaiting_rules, &client->unsent);
+        list_move_node(&pubsub_of(front)->awaiting_rules, &client->unsent);
         connection_mark_dirty(client->redis->connection); /* for its earlier messages */
     }
 }

@@ -301,8 +301,7 @@ void pubsub_peers_lost(struct front *front, uint64_t id)
     struct pubsub *pubsub = pubsub_of(front);
     struct pubsub_remote *remote = find_remote(pubsub, id);
     if (remote != NULL) {
-        list_remove(&remote->link);
-        list_push(&pubsub->lost, &remote->link);
+        list_move_node(&pubsub->lost, &remote->link);
     }
 }
 
@@ -319,8 +318,7 @@ static int take_subscriptions(struct front *front, uint64_t from, struct slice p
         struct pubsub_remote *remote = memory_new(1, sizeof *remote);
         remote->id = from;
         remote_server_init(&remote->server);
-        list_init(&remote->link);
-        list_push(&pubsub->remotes, &remote->link);
+        list_push_new(&pubsub->remotes, &remote->link);
         if (find_peer(pubsub, from) == NULL) {
             pubsub_peers_connected(
                 front, from); /* drop_if_witness may have seen the role before a restart. */

@@ -86,9 +86,8 @@ struct indexed_pattern *pattern_index_add(struct pattern_index *index, struct sl
     if (anchor == NULL) {
         anchor = memory_new(1, sizeof *anchor);
         anchor->size = bytes.size;
-        list_init(&anchor->link);
         list_init(&anchor->patterns);
-        list_push(&index->anchors, &anchor->link);
+        list_push_new(&index->anchors, &anchor->link);
         hash_table_insert(&index->table, &anchor->node, hash_bytes(bytes.data, bytes.size));
         index->anchor_counts[bytes.size]++;
     }
@@ -97,8 +96,7 @@ struct indexed_pattern *pattern_index_add(struct pattern_index *index, struct sl
     pattern->text = text;
     pattern->prefix_size = glob_prefix(text).size;
     pattern->match = (struct match){.added_at = ++index->clock, .owner = owner};
-    list_init(&pattern->link);
-    list_push(&anchor->patterns, &pattern->link);
+    list_push_new(&anchor->patterns, &pattern->link);
     anchor->count++;
     index->count++;
     return pattern;

@@ -92,8 +92,7 @@ static void update_active(struct subscriptions *subscriptions, struct channel *c
 static void note_change(struct subscriptions *subscriptions, struct channel *channel)
 {
     subscriptions->version++;
-    list_remove(&channel->change.link);
-    list_push(&subscriptions->changes, &channel->change.link);
+    list_move_node(&subscriptions->changes, &channel->change.link);
     update_active(subscriptions, channel);
 }
 
@@ -141,9 +140,8 @@ void subscriptions_add(struct subscriptions *subscriptions, struct subscriber *s
     subscription->channel = channel;
     subscription->subscriber = subscriber;
     subscription->after_index = UINT64_MAX;
-    list_init(&subscription->of_channel);
     list_init(&subscription->of_subscriber);
-    list_push(&channel->subscriptions, &subscription->of_channel);
+    list_push_new(&channel->subscriptions, &subscription->of_channel);
     list_push(&subscriber->subscriptions[kind], &subscription->of_subscriber);
     hash_table_insert(&subscriptions->table, &subscription->node,
                       hash_of_pair(subscriber, channel));
@@ -300,9 +298,8 @@ void subscriptions_set_remote(struct subscriptions *subscriptions, struct remote
         remote = memory_new(1, sizeof *remote);
         remote->channel = channel;
         remote->server = server;
-        list_init(&remote->of_channel);
         list_init(&remote->of_server);
-        list_push(&channel->remotes, &remote->of_channel);
+        list_push_new(&channel->remotes, &remote->of_channel);
         list_push(&server->channels, &remote->of_server);
     }
     channel->remote_count += change->subscribers;
@@ -329,8 +326,7 @@ void subscriptions_begin_changes(struct subscriptions *subscriptions, struct cha
     list_init(&changes);
     list_move(&changes, &subscriptions->changes);
     cursor->is_cursor = true;
-    list_init(&cursor->link);
-    list_push(&subscriptions->changes, &cursor->link);
+    list_push_new(&subscriptions->changes, &cursor->link);
     list_move(&subscriptions->changes, &subscriptions->told);
     list_move(&subscriptions->changes, &changes);
 }
@@ -346,8 +342,7 @@ const struct channel *subscriptions_next_change(struct subscriptions *subscripti
         return NULL;
     }
     /* Inserting in front of a node appends to the list that begins there. */
-    list_remove(&cursor->link);
-    list_push(at->next, &cursor->link);
+    list_move_node(at->next, &cursor->link);
     return CONTAINER_OF(CONTAINER_OF(at, struct change, link), struct channel, change);
 }
 

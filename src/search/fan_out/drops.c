@@ -204,8 +204,7 @@ bool drops_take(struct shard_server *server, const struct request *request, stru
     drop->user = memory_copy_string(user == NULL ? "" : user);
     drop->version = own_version(server);
     buf_append_slice(&drop->command, bytes);
-    list_init(&drop->at);
-    list_push(&server->searches->drops, &drop->at);
+    list_push_new(&server->searches->drops, &drop->at);
     node_wake(server->host.node);
     return true;
 }

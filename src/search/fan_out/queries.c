@@ -537,8 +537,7 @@ void queries_submit(struct shards *shards, const struct request *request, struct
     query->request = *request;
     query->is_deletion = decoded.operation == OPERATION_CALL;
     buf_append_slice(&query->original, command);
-    list_init(&query->at);
-    list_push(&server->searches->queries, &query->at);
+    list_push_new(&server->searches->queries, &query->at);
     begin_attempt(server, query);
     const int err = check_command(query);
     if (err != 0) {

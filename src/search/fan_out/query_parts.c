@@ -154,8 +154,7 @@ static void begin(struct shard_server *server, uint64_t link, const struct shard
     part->tag = query->tag;
     retry_begin(&part->retry, server->host.node);
     buf_append_slice(&part->bytes, query->command);
-    list_init(&part->at);
-    list_push(&server->searches->parts, &part->at);
+    list_push_new(&server->searches->parts, &part->at);
     execute(server, part);
 }
 
@@ -220,8 +219,7 @@ static bool send_chunk(struct shard_server *server, struct query_part *part, str
     if (part->sent_size == part->bytes.size) {
         free_part(server, part);
     } else {
-        list_remove(&part->at);
-        list_push(served, &part->at);
+        list_move_node(served, &part->at);
     }
     return true;
 }

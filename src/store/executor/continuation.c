@@ -75,8 +75,7 @@ void continuation_add(struct continuation *continuation, const struct part *part
 {
     struct part *added = memory_new(1, sizeof *added);
     *added = *part;
-    list_init(&added->link);
-    list_push(&continuation->parts, &added->link);
+    list_push_new(&continuation->parts, &added->link);
     continuation->size += part_size(part);
     continuation->database_count += part->holds_database;
 }

@@ -81,8 +81,7 @@ void loans_done(struct loans *loans)
 static void insert(struct loans *loans, struct lent *lent, uint64_t number)
 {
     hash_table_insert(&loans->numbers, &lent->by_number, number);
-    list_init(&lent->link);
-    list_push(&loans->lent, &lent->link);
+    list_push_new(&loans->lent, &lent->link);
 }
 
 struct loan loans_add(struct loans *loans, const struct string_value *string, size_t from,

@@ -69,8 +69,7 @@ void sessions_preserve(struct sessions *sessions, struct session *session)
             reply->data->references++;
         }
     }
-    list_init(&copy->recent);
-    list_push(&sessions->frozen->saved, &copy->recent);
+    list_push_new(&sessions->frozen->saved, &copy->recent);
 }
 
 void sessions_unlink(struct sessions *sessions, struct session *session)

@@ -128,8 +128,7 @@ static void *resize_outside(struct lua_memory *memory, void *block, size_t old_s
     struct list *moved = memory_try_grow(link, sizeof *link + size);
     link = moved == NULL ? link : moved;
     if (link != NULL) {
-        list_init(link);
-        list_push(&memory->outside, link);
+        list_push_new(&memory->outside, link);
         memory->outside_size += BLOCK_OVERHEAD + (moved == NULL ? old_size : size);
         memory->outside_count++;
     }

@@ -218,8 +218,7 @@ void engine_drop(struct search_engine *engine, struct search_index *index)
     if (index->freeze_count == 0) {
         index_drop(index); /* Otherwise hold_thaw does. */
     }
-    list_remove(&index->link);
-    list_push(&engine->dropped, &index->link);
+    list_move_node(&engine->dropped, &index->link);
     engine->has_news = true;
 }
 

@@ -194,8 +194,7 @@ void hold_begin(struct index_hold *hold, struct search_engine *engine, const str
                 const struct command *read, const struct pauser *pauser)
 {
     *hold = (struct index_hold){.pauser = pauser};
-    list_init(&hold->link);
-    list_push(&engine->holds, &hold->link);
+    list_push_new(&engine->holds, &hold->link);
     const bool is_current = delay_of_engine(engine, map) == DELAY_NONE;
     size_t search_count = 0;
     struct command_iterator commands = command_iterator_of(read);

@@ -17,9 +17,8 @@ struct vector_index *vector_index_new(struct vector_pool *pool,
     index->pool = pool;
     index->options = *options;
     index->identity = identity;
-    list_init(&index->node);
     list_init(&index->work_node);
-    list_push(&pool->open, &index->node);
+    list_push_new(&pool->open, &index->node);
     return index;
 }
 
@@ -31,8 +30,7 @@ void vector_index_drop(struct vector_index *index)
     index->is_dropped = true;
     index->pool->memory += vector_index_figures(index).memory;
     list_remove(&index->work_node);
-    list_remove(&index->node);
-    list_push(&index->pool->dropped, &index->node);
+    list_move_node(&index->pool->dropped, &index->node);
 }
 
 void vector_index_activate(struct vector_index *index)
