@@ -70,6 +70,30 @@ bool slice_next_word(const char **text, struct slice *ret_word)
     return size > 0;
 }
 
+bool slice_take_word(struct slice *text, struct slice *ret_word)
+{
+    size_t begin = 0;
+    while (begin < text->size && text->data[begin] == ' ') {
+        begin++;
+    }
+    size_t end = begin;
+    while (end < text->size && text->data[end] != ' ') {
+        end++;
+    }
+    *ret_word = slice_of(text->data + begin, end - begin);
+    *text = slice_of(text->data + end, text->size - end);
+    return end > begin;
+}
+
+size_t slice_find_word(struct slice bytes, const char *const words[], size_t count)
+{
+    size_t index = 0;
+    while (index < count && !slice_is_word(bytes, words[index])) {
+        index++;
+    }
+    return index;
+}
+
 bool slice_is_one_of(struct slice bytes, const char *words)
 {
     for (struct slice word; slice_next_word(&words, &word);) {

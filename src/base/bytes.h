@@ -74,6 +74,12 @@ bool slice_contains(struct slice bytes, const char *part);
 /* Takes the next word from a space-separated list. Returns false at the end. */
 bool slice_next_word(const char **text, struct slice *ret_word);
 
+/* The same for a list in a slice, which keeps the rest. At the end, the word is empty. */
+bool slice_take_word(struct slice *text, struct slice *ret_word);
+
+/* Returns the index of the word that the bytes equal, ignoring case, or else `count`. */
+size_t slice_find_word(struct slice bytes, const char *const words[], size_t count);
+
 /* Whether the bytes equal a word in the space-separated list `words`, ignoring case. */
 bool slice_is_one_of(struct slice bytes, const char *words);
 

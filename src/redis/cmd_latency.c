@@ -56,7 +56,7 @@ static size_t list_samples(const struct latency_series *series,
 static const struct latency_series *find_series(const struct front *front, struct slice name)
 {
     for (size_t i = 0; i < LATENCY_EVENT_COUNT; i++) {
-        if (redis_argument_is(name, kinds[i].name)) {
+        if (slice_is_word(name, kinds[i].name)) {
             return front->latency->series[i];
         }
     }

@@ -195,7 +195,7 @@ static enum redis_taken take_for_store(struct client_connection *connection,
  * of these words begins a line before the body, and ends the connection. */
 static bool is_http(struct slice argument)
 {
-    return redis_argument_is(argument, "post") || redis_argument_is(argument, "host:");
+    return slice_is_word(argument, "post") || slice_is_word(argument, "host:");
 }
 
 static bool runs_administrative(const struct redis_connection *redis, const struct command_row *row)

@@ -49,10 +49,10 @@ static inline bool redis_needs_store(const struct command_row *row)
 bool redis_redirect_write(const struct client_connection *connection, const struct command_row *row,
                           const struct resp_request *request, const struct resp_writer *writer);
 
-/* Whether the request has an argument at `place` that equals `text`: see redis_argument_is. */
+/* Whether the request has an argument at `place` that equals `text`: see slice_is_word. */
 static inline bool argument_is(const struct resp_request *request, size_t place, const char *text)
 {
-    return place < request->count && redis_argument_is(request->arguments[place], text);
+    return place < request->count && slice_is_word(request->arguments[place], text);
 }
 
 /* Appends redis-server's error about a subcommand that is unknown or has too many arguments.

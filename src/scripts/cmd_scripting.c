@@ -91,7 +91,7 @@ static bool mentions_publish(struct slice bytes)
 {
     const size_t size = strlen("publish");
     for (size_t at = 0; at + size <= bytes.size; at++) {
-        if (redis_argument_is(slice_of(bytes.data + at, size), "publish")) {
+        if (slice_is_word(slice_of(bytes.data + at, size), "publish")) {
             return true;
         }
     }

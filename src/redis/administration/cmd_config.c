@@ -38,7 +38,7 @@ struct search {
 static void compare_option(void *to, const struct kvapp_setting *setting)
 {
     struct search *search = to;
-    if (redis_argument_is(search->name, setting->name)) {
+    if (slice_is_word(search->name, setting->name)) {
         search->found = *setting;
         search->found.value = NULL;
         search->has_value = setting->value[0] != '\0';

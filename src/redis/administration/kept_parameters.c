@@ -73,28 +73,12 @@ static bool is_secret(const struct check *check)
 
 static bool is_yes_or_no(const struct check *check)
 {
-    const bool is_yes = redis_argument_is(check->value, "yes");
-    if (!is_yes && !redis_argument_is(check->value, "no")) {
+    const bool is_yes = slice_is_word(check->value, "yes");
+    if (!is_yes && !slice_is_word(check->value, "no")) {
         return fail(check, "argument must be 'yes' or 'no'");
     }
     (void)snprintf(check->text, KEPT_SIZE_MAX, "%s", is_yes ? "yes" : "no");
     return true;
-}
-
-/* Takes the next word of a value. False: there is none. */
-static bool next_word(struct slice *value, struct slice *ret_word)
-{
-    size_t begin = 0;
-    while (begin < value->size && value->data[begin] == ' ') {
-        begin++;
-    }
-    size_t end = begin;
-    while (end < value->size && value->data[end] != ' ') {
-        end++;
-    }
-    *ret_word = slice_of(value->data + begin, end - begin);
-    *value = slice_of(value->data + end, value->size - end);
-    return end > begin;
 }
 
 /* Pairs of seconds and changes. */
@@ -105,7 +89,7 @@ static bool is_save_points(const struct check *check)
     size_t count = 0;
     size_t size = 0;
     check->text[0] = '\0';
-    for (; next_word(&left, &word); count++) {
+    for (; slice_take_word(&left, &word); count++) {
         int64_t number = 0;
         if (!number_parse(word, &number) || number < (count % 2 == 0) ||
             size > KEPT_SIZE_MAX - 32) {
@@ -123,7 +107,7 @@ static bool is_percentiles(const struct check *check)
     struct slice word;
     size_t size = 0;
     check->text[0] = '\0';
-    for (size_t count = 0; next_word(&left, &word); count++) {
+    for (size_t count = 0; slice_take_word(&left, &word); count++) {
         double percent = 0;
         if (!number_parse_double(word, &percent) || count == PERCENTILES_MAX) {
             return fail(check, "Invalid latency-tracking-info-percentiles parameters");
@@ -216,14 +200,11 @@ static bool is_buffer_limits(const struct check *check)
         read_limits(kept_value(kept, kept_find(slice_of_string(check->row->name))));
     struct slice left = check->value;
     struct slice word;
-    while (next_word(&left, &word)) {
-        size_t class = 0;
-        while (class < CLASSES && !redis_argument_is(word, classes[class])) {
-            class++;
-        }
-        class = redis_argument_is(word, "replica") ? 1 : class;
+    while (slice_take_word(&left, &word)) {
+        size_t class = slice_find_word(word, classes, CLASSES);
+        class = slice_is_word(word, "replica") ? 1 : class;
         for (size_t i = 0; i < 3; i++) {
-            if (!next_word(&left, &word)) {
+            if (!slice_take_word(&left, &word)) {
                 return fail(check, "Wrong number of arguments in buffer limit configuration.");
             }
             if (class < CLASSES && !(i < 2 ? setting_parse_memory(word, &limits.numbers[class][i])
@@ -296,7 +277,7 @@ static void apply_percentiles(struct front *front, const char *value)
     struct slice left = slice_of_string(value);
     struct slice word;
     struct kept_parameters *kept = &front->redis->kept;
-    for (kept->percentile_count = 0; next_word(&left, &word); kept->percentile_count++) {
+    for (kept->percentile_count = 0; slice_take_word(&left, &word); kept->percentile_count++) {
         double percent = 0;
         CHECK(number_parse_double(word, &percent));
         kept->percentiles[kept->percentile_count] = (uint32_t)lround(percent * 10);
@@ -421,8 +402,8 @@ void kept_done(struct kept_parameters *kept)
 size_t kept_find(struct slice name)
 {
     for (size_t i = 0; i < ROWS; i++) {
-        if (redis_argument_is(name, rows[i].name) ||
-            (rows[i].old_name != NULL && redis_argument_is(name, rows[i].old_name))) {
+        if (slice_is_word(name, rows[i].name) ||
+            (rows[i].old_name != NULL && slice_is_word(name, rows[i].old_name))) {
             return i;
         }
     }

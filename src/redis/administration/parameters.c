@@ -36,7 +36,7 @@ static void format_log_level(const struct front *front, char ret_value[PARAMETER
 static const char *parse_log_level(struct slice value, char ret_value[PARAMETER_SIZE_MAX])
 {
     for (size_t i = 0; i < LOG_LEVELS; i++) {
-        if (redis_argument_is(value, log_levels[i].name)) {
+        if (slice_is_word(value, log_levels[i].name)) {
             (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%s", log_levels[i].option_value);
             return NULL;
         }
@@ -220,7 +220,7 @@ const struct parameter *parameter_at(size_t index)
 const struct parameter *find_parameter(struct slice name)
 {
     for (size_t i = 0; i < PARAMETERS; i++) {
-        if (redis_argument_is(name, parameters[i].name)) {
+        if (slice_is_word(name, parameters[i].name)) {
             return &parameters[i];
         }
     }

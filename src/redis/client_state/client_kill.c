@@ -72,8 +72,8 @@ static bool read_filter(const struct handler_call *call, struct filter *filter)
         } else if (argument_is(request, i, "user")) {
             is_right = read_user(call, value, filter);
         } else if (argument_is(request, i, "skipme") &&
-                   (redis_argument_is(*value, "yes") || redis_argument_is(*value, "no"))) {
-            filter->skips_caller = redis_argument_is(*value, "yes");
+                   (slice_is_word(*value, "yes") || slice_is_word(*value, "no"))) {
+            filter->skips_caller = slice_is_word(*value, "yes");
         } else {
             return WITH_ERROR(false, call->writer, "ERR syntax error");
         }

@@ -205,7 +205,7 @@ bool client_read_type(struct slice name, const struct resp_writer *writer,
         {"replica", CLIENT_REPLICA}, {"slave", CLIENT_REPLICA},
     };
     for (size_t i = 0; i < sizeof types / sizeof types[0]; i++) {
-        if (redis_argument_is(name, types[i].name)) {
+        if (slice_is_word(name, types[i].name)) {
             *ret_type = types[i].type;
             return true;
         }

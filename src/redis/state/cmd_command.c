@@ -374,7 +374,7 @@ static void describe_docs(const struct redis_index *index, const struct resp_req
 static void describe_keys(const struct redis_index *index, const struct resp_request *request,
                           const struct resp_writer *writer)
 {
-    const bool has_flags = redis_argument_is(request->arguments[1], "getkeysandflags");
+    const bool has_flags = slice_is_word(request->arguments[1], "getkeysandflags");
     struct resp_request inner = {.arguments = request->arguments + 2, .count = request->count - 2};
     const struct command_row *row = redis_find(index, &inner);
     if (row == NULL) {

@@ -128,18 +128,17 @@ static size_t sort_option_size(const struct resp_request *request, size_t at, bo
     const struct slice *words = &request->arguments[at];
     const size_t left = request->count - at;
     int64_t number;
-    if (redis_argument_is(words[0], "asc") || redis_argument_is(words[0], "desc") ||
-        redis_argument_is(words[0], "alpha")) {
+    if (slice_is_word(words[0], "asc") || slice_is_word(words[0], "desc") ||
+        slice_is_word(words[0], "alpha")) {
         return 1;
     }
-    if (redis_argument_is(words[0], "limit")) {
+    if (slice_is_word(words[0], "limit")) {
         const bool is_valid =
             left > 2 && number_parse(words[1], &number) && number_parse(words[2], &number);
         return is_valid ? 3 : 0;
     }
-    const bool has_value = redis_argument_is(words[0], "by") ||
-                           redis_argument_is(words[0], "get") ||
-                           (redis_argument_is(words[0], "store") && may_store);
+    const bool has_value = slice_is_word(words[0], "by") || slice_is_word(words[0], "get") ||
+                           (slice_is_word(words[0], "store") && may_store);
     return has_value && left > 1 ? 2 : 0;
 }
 
@@ -158,8 +157,8 @@ bool accounts_check_sort(const struct accounts *accounts, const struct account *
         if (size == 0) {
             return true; /* SORT fails at this option, and never executes the later ones. */
         }
-        const bool is_by = redis_argument_is(request->arguments[at], "by");
-        const bool is_get = redis_argument_is(request->arguments[at], "get");
+        const bool is_by = slice_is_word(request->arguments[at], "by");
+        const bool is_get = slice_is_word(request->arguments[at], "get");
         const bool reads_keys = is_get || (is_by && has_star(request->arguments[at + 1]));
         if (reads_keys && !user_check_prefix(account->user, &accounts->commands, &wanted,
                                              slice_of(NULL, 0), KEY_READ)) {

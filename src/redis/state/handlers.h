@@ -138,12 +138,6 @@ void redis_put_arguments(const struct command_row *row, const struct resp_writer
 
 /* ---- reading arguments ---- */
 
-/* Compares an argument with `text`, which is in lower case. Ignores the argument's case. */
-static inline bool redis_argument_is(struct slice argument, const char *text)
-{
-    return slice_is_word(argument, text);
-}
-
 /* Reads the number of a database, or appends an error. */
 bool redis_parse_database(struct slice argument, const struct resp_writer *writer,
                           uint8_t *ret_database);

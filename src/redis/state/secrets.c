@@ -9,7 +9,7 @@
 static bool follows(const struct slice *arguments, size_t place, const char *option, size_t count)
 {
     for (size_t distance = 1; distance <= count && distance < place; distance++) {
-        if (redis_argument_is(arguments[place - distance], option)) {
+        if (slice_is_word(arguments[place - distance], option)) {
             return true;
         }
     }
@@ -20,30 +20,30 @@ static bool is_password(const struct slice *arguments, size_t place)
 {
     /* COMMAND GETKEYS and ACL DRYRUN have another request as their arguments. */
     size_t outer = 0;
-    if (place > 2 && redis_argument_is(arguments[0], "command")) {
+    if (place > 2 && slice_is_word(arguments[0], "command")) {
         outer = 2;
-    } else if (place > 3 && redis_argument_is(arguments[0], "acl") &&
-               redis_argument_is(arguments[1], "dryrun")) {
+    } else if (place > 3 && slice_is_word(arguments[0], "acl") &&
+               slice_is_word(arguments[1], "dryrun")) {
         outer = 3;
     }
     arguments += outer;
     place -= outer;
     const struct slice name = arguments[0];
-    if (place == 0 || redis_argument_is(name, "auth")) {
+    if (place == 0 || slice_is_word(name, "auth")) {
         return place > 0;
     }
-    if (redis_argument_is(name, "acl")) {
-        return place > 1 && (redis_argument_is(arguments[1], "setuser") ||
-                             redis_argument_is(arguments[1], "deluser"));
+    if (slice_is_word(name, "acl")) {
+        return place > 1 &&
+               (slice_is_word(arguments[1], "setuser") || slice_is_word(arguments[1], "deluser"));
     }
-    if (redis_argument_is(name, "hello")) {
+    if (slice_is_word(name, "hello")) {
         return follows(arguments, place, "auth", 2);
     }
     const bool has_settings =
-        redis_argument_is(name, "migrate") || redis_argument_is(name, "module") ||
-        redis_argument_is(name, "replicaof") || redis_argument_is(name, "slaveof") ||
-        redis_argument_is(name, "sentinel") ||
-        (redis_argument_is(name, "config") && !redis_argument_is(arguments[1], "get"));
+        slice_is_word(name, "migrate") || slice_is_word(name, "module") ||
+        slice_is_word(name, "replicaof") || slice_is_word(name, "slaveof") ||
+        slice_is_word(name, "sentinel") ||
+        (slice_is_word(name, "config") && !slice_is_word(arguments[1], "get"));
     return has_settings && (follows(arguments, place, "auth2", 2) ||
                             secret_is_setting(arguments[place - 1], arguments[place]));
 }
@@ -114,8 +114,8 @@ static size_t find_secret_script(const struct command_row *row, const struct res
     const struct slice name = request->arguments[0];
     const size_t last = request->count - 1;
     const bool loads = last > 0 &&
-                       (redis_argument_is(name, "script") || redis_argument_is(name, "function")) &&
-                       redis_argument_is(request->arguments[1], "load");
+                       (slice_is_word(name, "script") || slice_is_word(name, "function")) &&
+                       slice_is_word(request->arguments[1], "load");
     return loads && script_has_password(request->arguments[last]) ? last : SIZE_MAX;
 }
 

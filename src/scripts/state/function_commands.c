@@ -217,10 +217,7 @@ static void execute_restore(struct store *store, struct reader *arguments, struc
 {
     (void)reader_sized(arguments); /* the word RESTORE */
     const struct slice name = reader_sized(arguments);
-    unsigned policy = 0;
-    while (policy < RESTORE_POLICIES && !slice_is_word(name, policy_names[policy])) {
-        policy++;
-    }
+    const size_t policy = slice_find_word(name, policy_names, RESTORE_POLICIES);
     if (policy == RESTORE_POLICIES) {
         (void)fail(store, "ERR libraries can only be restored by Redis's protocol: redis-cli "
                           "FUNCTION RESTORE");

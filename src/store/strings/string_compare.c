@@ -108,10 +108,8 @@ static void execute_delex(struct store *store, struct reader *arguments, struct 
         return;
     }
     const struct slice condition = reader_sized(arguments);
-    bool is_known = false;
-    for (size_t i = 0; i < sizeof conditions / sizeof conditions[0]; i++) {
-        is_known = is_known || slice_is_word(condition, conditions[i]);
-    }
+    const size_t count = sizeof conditions / sizeof conditions[0];
+    const bool is_known = slice_find_word(condition, conditions, count) < count;
     if (reader_count_sized(*arguments) != 1) {
         (void)fail(store, "ERR wrong number of arguments for 'delex' command");
     } else if (!is_known) {

@@ -170,22 +170,6 @@ bool user_accepts_hash(const struct user *user, const char *hash)
 
 /* ---- rules ---- */
 
-/* Returns the next word of a text, and removes it; nothing at the end. */
-static struct slice next_word(struct slice *text)
-{
-    size_t begin = 0;
-    while (begin < text->size && text->data[begin] == ' ') {
-        begin++;
-    }
-    size_t end = begin;
-    while (end < text->size && text->data[end] != ' ') {
-        end++;
-    }
-    const struct slice word = slice_of(text->data + begin, end - begin);
-    *text = slice_of(text->data + end, text->size - end);
-    return word;
-}
-
 static enum access_error add_selector(struct user *user, struct slice rule,
                                       const struct access_commands *commands)
 {
@@ -196,7 +180,7 @@ static enum access_error add_selector(struct user *user, struct slice rule,
     struct slice rules = slice_of(rule.data + 1, rule.size - 2);
     enum access_error error = ACCESS_OK;
     struct slice word;
-    while (error == ACCESS_OK && (word = next_word(&rules)).size > 0) {
+    while (error == ACCESS_OK && slice_take_word(&rules, &word)) {
         error = selector_apply(selector, word, commands);
     }
     if (error != ACCESS_OK) {
@@ -285,7 +269,9 @@ struct user *user_from_text(struct slice rules)
         } else if (rules.data[0] == ' ') {
             rules = slice_of(rules.data + 1, rules.size - 1);
         } else {
-            (void)user_apply(user, next_word(&rules), NULL);
+            struct slice word;
+            (void)slice_take_word(&rules, &word);
+            (void)user_apply(user, word, NULL);
         }
     }
     return user;

@@ -69,13 +69,8 @@ static bool parse_overflow(struct store *store, struct slice word,
                            enum field_overflow *ret_overflow)
 {
     static const char *const words[] = {"wrap", "sat", "fail"};
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
-        if (slice_is_word(word, words[i])) {
-            *ret_overflow = (enum field_overflow)i;
-            return true;
-        }
-    }
-    return fail(store, "ERR Invalid OVERFLOW type specified");
+    *ret_overflow = (enum field_overflow)slice_find_word(word, words, sizeof words / sizeof *words);
+    return *ret_overflow <= OVERFLOW_FAIL || fail(store, "ERR Invalid OVERFLOW type specified");
 }
 
 /*
@@ -91,10 +86,7 @@ static bool next_request(struct store *store, struct reader *arguments,
         static const size_t counts[] = {2, 3, 3, 1};
         const struct slice word = reader_sized(arguments);
         struct slice words[3];
-        size_t verb = 0;
-        while (verb < 4 && !slice_is_word(word, verbs[verb])) {
-            verb++;
-        }
+        const size_t verb = slice_find_word(word, verbs, 4);
         for (size_t i = 0; verb < 4 && i < counts[verb]; i++) {
             if (arguments->left == 0) {
                 return fail_syntax(store);

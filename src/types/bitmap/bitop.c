@@ -26,11 +26,7 @@ static enum bit_operation operation_named(struct slice word)
 {
     static const char *const words[BIT_OPERATIONS] = {"and", "or",   "xor",   "not",
                                                       "one", "diff", "diff1", "andor"};
-    enum bit_operation operation = 0;
-    while (operation < BIT_OPERATIONS && !slice_is_word(word, words[operation])) {
-        operation++;
-    }
-    return operation;
+    return (enum bit_operation)slice_find_word(word, words, BIT_OPERATIONS);
 }
 
 static bool check_operation(struct store *store, enum bit_operation operation, size_t source_count)

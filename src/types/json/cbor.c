@@ -115,10 +115,7 @@ static double float_of(uint64_t bits, size_t width)
         return bits >> 15 ? -magnitude : magnitude;
     }
     if (width == 4) {
-        const uint32_t narrow_bits = (uint32_t)bits;
-        float narrow;
-        memcpy(&narrow, &narrow_bits, sizeof narrow);
-        return narrow;
+        return float_from_bits((uint32_t)bits);
     }
     return double_from_bits(bits);
 }

@@ -68,8 +68,7 @@ static void pack_number(lua_State *lua, lua_Number number)
         return;
     }
     const float narrow = (float)number;
-    uint32_t narrow_bits;
-    memcpy(&narrow_bits, &narrow, sizeof narrow_bits);
+    const uint32_t narrow_bits = float_to_bits(narrow);
     const uint64_t bits = double_to_bits(number);
     if ((lua_Number)narrow == number) {
         put(lua, 0xca, narrow_bits, sizeof narrow_bits);
@@ -205,9 +204,7 @@ static void unpack_table(lua_State *lua, struct reader *reader, uint64_t count, 
 static void unpack_float(lua_State *lua, struct reader *reader, bool is_narrow)
 {
     const uint64_t bits = take(lua, reader, is_narrow ? 4 : 8);
-    const uint32_t narrow_bits = (uint32_t)bits;
-    float narrow;
-    memcpy(&narrow, &narrow_bits, sizeof narrow);
+    const float narrow = float_from_bits((uint32_t)bits);
     lua_pushnumber(lua, is_narrow ? (lua_Number)narrow : double_from_bits(bits));
 }
 

@@ -158,8 +158,7 @@ static uint64_t integer_bits(lua_Number number)
 static void put_float(const struct format *format, lua_Number number, size_t size)
 {
     const float narrow = (float)number;
-    uint32_t narrow_bits;
-    memcpy(&narrow_bits, &narrow, sizeof narrow_bits);
+    const uint32_t narrow_bits = float_to_bits(narrow);
     const uint64_t bits = double_to_bits(number);
     put_integer(format, size == sizeof narrow ? narrow_bits : bits, size);
 }
@@ -227,9 +226,7 @@ static lua_Number integer_value(uint64_t number, size_t size, bool is_signed)
 
 static lua_Number float_value(uint64_t bits, size_t size)
 {
-    const uint32_t narrow_bits = (uint32_t)bits;
-    float narrow;
-    memcpy(&narrow, &narrow_bits, sizeof narrow);
+    const float narrow = float_from_bits((uint32_t)bits);
     return size == sizeof narrow ? (lua_Number)narrow : double_from_bits(bits);
 }
 

@@ -10,6 +10,7 @@
 #ifndef SEARCH_STATE_SUGGESTIONS_SUGGESTIONS_H
 #define SEARCH_STATE_SUGGESTIONS_SUGGESTIONS_H
 
+#include "base/double_bits.h"
 #include "base/limits.h"
 #include "base/utf8.h"
 #include "store/values/collection.h"
@@ -64,16 +65,12 @@ float suggestion_score(double score);
 static inline float suggestion_get_score(const uint8_t bytes[SUGGESTION_SCORE_SIZE])
 {
     const uint32_t bits = get_u32(bytes);
-    float score;
-    memcpy(&score, &bits, sizeof score);
-    return score;
+    return float_from_bits(bits);
 }
 
 static inline void suggestion_put_score(uint8_t bytes[SUGGESTION_SCORE_SIZE], float score)
 {
-    uint32_t bits;
-    memcpy(&bits, &score, sizeof bits);
-    put_u32(bytes, bits);
+    put_u32(bytes, float_to_bits(score));
 }
 
 /* Whether the bytes encode a result of suggestion_score. */

@@ -5,6 +5,7 @@
  */
 #include "search/state/vector/quantizer.h"
 
+#include "base/double_bits.h"
 #include "base/memory.h"
 #include "base/pause.h"
 
@@ -263,17 +264,14 @@ static int32_t store_bytes(const double *numbers, size_t count, int8_t *ret_byte
 
 static uint16_t round_error_up(float error)
 {
-    uint32_t bits;
-    memcpy(&bits, &error, sizeof bits);
+    const uint32_t bits = float_to_bits(error);
     return (uint16_t)((bits + UINT16_MAX) >> 16);
 }
 
 static inline float error_of(const struct code *code)
 {
     const uint32_t bits = (uint32_t)code->error << 16;
-    float error;
-    memcpy(&error, &bits, sizeof error);
-    return error;
+    return float_from_bits(bits);
 }
 
 void quantizer_encode(struct quantizer *quantizer, const uint8_t *blob, struct code *ret_code)

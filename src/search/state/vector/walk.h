@@ -5,6 +5,7 @@
 #ifndef SEARCH_STATE_VECTOR_WALK_H
 #define SEARCH_STATE_VECTOR_WALK_H
 
+#include "base/double_bits.h"
 #include "search/state/vector/graph.h"
 
 #include <stddef.h>
@@ -17,17 +18,14 @@
 
 static inline uint64_t rank_of(float distance, uint32_t id)
 {
-    uint32_t bits;
-    memcpy(&bits, &distance, sizeof bits);
+    const uint32_t bits = float_to_bits(distance);
     return (uint64_t)(bits >> 31 != 0 ? ~bits : bits | 1U << 31) << 32 | id;
 }
 
 static inline float rank_distance(uint64_t rank)
 {
     const uint32_t bits = (uint32_t)((rank >> 63 != 0 ? rank & INT64_MAX : ~rank) >> 32);
-    float distance;
-    memcpy(&distance, &bits, sizeof distance);
-    return distance;
+    return float_from_bits(bits);
 }
 
 static inline uint32_t rank_id(uint64_t rank)
