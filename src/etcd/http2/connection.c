@@ -60,13 +60,13 @@ static const struct slice names[HTTP2_HEADERS] = {
     [HEADER_GATEWAY_HAS_LEADER] = NAME("grpc-metadata-hasleader"),
 };
 
-void http2_headers_clear(struct http2_headers *headers)
+static void http2_headers_clear(struct http2_headers *headers)
 {
     buf_clear(&headers->bytes);
     *headers = (struct http2_headers){.bytes = headers->bytes};
 }
 
-void http2_headers_add(struct http2_headers *headers, struct slice name, struct slice value)
+static void http2_headers_add(struct http2_headers *headers, struct slice name, struct slice value)
 {
     headers->size += name.size + value.size + HEADER_COST;
     for (size_t i = 0; i < HTTP2_HEADERS && headers->size <= HTTP2_HEADERS_SIZE_MAX; i++) {

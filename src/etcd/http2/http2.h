@@ -43,9 +43,6 @@ struct http2_headers {
     size_t size; /* of all headers; those beyond HTTP2_HEADERS_SIZE_MAX are dropped */
 };
 
-void http2_headers_clear(struct http2_headers *headers);
-void http2_headers_add(struct http2_headers *headers, struct slice name, struct slice value);
-
 /* Returns the last value of a header; empty if there is none. */
 struct slice http2_header(const struct http2_headers *headers, enum http2_header header);
 bool http2_header_is(const struct http2_headers *headers, enum http2_header header,

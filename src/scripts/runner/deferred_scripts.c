@@ -82,7 +82,8 @@ void deferred_scripts_add(struct script_runner *runner)
     }
 }
 
-void deferred_scripts_return(struct script_runner *runner)
+/* Puts the deferred scripts at the front of the queue. The task must have ended. */
+static void deferred_scripts_return(struct script_runner *runner)
 {
     struct request_queue *queue = write_queue_scripts(runner->node->queue);
     if (runner->deferred.size == 0) {

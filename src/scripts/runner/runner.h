@@ -111,9 +111,6 @@ void deferred_scripts_await_index(void *context);
  * cannot start again now. */
 void deferred_scripts_add(struct script_runner *runner);
 
-/* Puts the deferred scripts at the front of the queue. The task must have ended. */
-void deferred_scripts_return(struct script_runner *runner);
-
 /* The same for all scripts that wait, including those that wait for a scan. */
 void deferred_scripts_return_all(struct script_runner *runner);
 

@@ -290,8 +290,13 @@ void put_element_at(struct store *store, const struct elements *elements, uint64
     put(store, &element);
 }
 
-void put_random_elements(struct store *store, const struct elements *elements, int64_t number,
-                         enum reply_value_kind kind, put_element_function *put, struct reply *reply)
+/*
+ * Puts an array or pairs of `number` random elements, or of all elements if there are fewer. A
+ * negative number allows repeats. Uses the call's random number.
+ */
+static void put_random_elements(struct store *store, const struct elements *elements,
+                                int64_t number, enum reply_value_kind kind,
+                                put_element_function *put, struct reply *reply)
 {
     const uint64_t size = elements_count(elements);
     uint64_t count = number < 0 ? -(uint64_t)number : (uint64_t)number;

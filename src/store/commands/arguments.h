@@ -140,14 +140,6 @@ void put_element_at(struct store *store, const struct elements *elements, uint64
                     put_element_function *put);
 
 /*
- * Puts an array or pairs of `number` random elements, or of all elements if there are fewer. A
- * negative number allows repeats. Uses the call's random number.
- */
-void put_random_elements(struct store *store, const struct elements *elements, int64_t number,
-                         enum reply_value_kind kind, put_element_function *put,
-                         struct reply *reply);
-
-/*
  * Executes a command with the arguments "key [count [option]]": puts one random element of the
  * collection or null, or an array of `count` random elements. `put` puts an element, and `put_pair`
  * the two values that the option asks for.

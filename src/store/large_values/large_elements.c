@@ -51,7 +51,10 @@ bool stream_fields_fit(struct reader fields, size_t member_max)
     return inline_size <= ENTRY_INLINE_MAX || inline_size <= member_max;
 }
 
-bool large_elements_fit(const struct command_row *row, struct reader arguments, size_t member_max)
+/* Whether the sizes of all arguments are valid for a call with OPTION_LARGE. Those that are not
+ * elements may have `member_max` bytes. */
+static bool large_elements_fit(const struct command_row *row, struct reader arguments,
+                               size_t member_max)
 {
     if (row->number == LOAD_NUMBER) {
         return features_load()->elements_fit(arguments, member_max);
@@ -75,7 +78,8 @@ bool large_elements_fit(const struct command_row *row, struct reader arguments, 
     return stream_fields_fit(arguments, member_max);
 }
 
-bool row_has_members(const struct command_row *row)
+/* Whether the command's arguments may include members or field names. */
+static bool row_has_members(const struct command_row *row)
 {
     static const char *const groups[] = {"set", "sorted-set", "geo", "hash", "suggestion"};
     for (size_t i = 0; row->group != NULL && i < sizeof groups / sizeof groups[0]; i++) {

@@ -33,10 +33,6 @@ struct element_places element_places_begin(const struct command_row *row, size_t
 /* Takes the next argument, and returns whether it may be large. */
 bool element_places_next(struct element_places *places, struct slice argument);
 
-/* Whether the sizes of all arguments are valid for a call with OPTION_LARGE. Those that are not
- * elements may have `member_max` bytes. */
-bool large_elements_fit(const struct command_row *row, struct reader arguments, size_t member_max);
-
 enum {
     /* Below LEVEL_LARGE_MEMBERS, a stream's entry must fit a chunk of a snapshot. That is so for
        every entry that one log entry can add, since a call has more than 24 bytes besides the
@@ -48,9 +44,6 @@ enum {
 
 /* As large_elements_fit, for the fields of a stream's entry: alternating names and values. */
 bool stream_fields_fit(struct reader fields, size_t member_max);
-
-/* Whether the command's arguments may include members or field names. */
-bool row_has_members(const struct command_row *row);
 
 /* Whether row_has_members is true for the call, and the call has OPTION_LARGE_MEMBERS. */
 bool call_has_large_members(const struct command *call);

@@ -279,8 +279,10 @@ static void note(struct usage *usage, uint64_t hash, uint64_t tick, enum usage_c
     }
 }
 
-void usage_note(struct usage *usage, unsigned database, struct slice key, uint64_t time_ms,
-                enum usage_change change)
+/* Records a change by a log entry with this time. Every server applies the entry, so nothing is
+ * added to `news`. */
+static void usage_note(struct usage *usage, unsigned database, struct slice key, uint64_t time_ms,
+                       enum usage_change change)
 {
     note(usage, hash_of_key(database, key), time_ms / TICK_MS, change);
 }

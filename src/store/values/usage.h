@@ -72,11 +72,6 @@ void usage_prefetch(const struct usage *usage, unsigned database, struct slice k
 /* Records an access to a key that exists but is not in the table. */
 void usage_add(struct usage *usage, unsigned database, struct slice key);
 
-/* Records a change by a log entry with this time. Every server applies the entry, so nothing is
- * added to `news`. */
-void usage_note(struct usage *usage, unsigned database, struct slice key, uint64_t time_ms,
-                enum usage_change change);
-
 /* A fork's writes do not change the table. JOURNAL_USES has an entry for each, with an enum
  * usage_change in place of the counter. A store that has adopted them calls this function. */
 void usage_replay(struct map *map);

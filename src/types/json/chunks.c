@@ -1,5 +1,19 @@
 #include "types/json/chunks.h"
 
+/* Returns the index of the link that leads to the value with this index, or else that of the last
+ * link. Subtracts the values below the earlier links from `*index`. */
+static size_t branch_find(struct slice links, uint64_t *index)
+{
+    const size_t last = links.size / PACKED_LINK_SIZE - 1;
+    uint64_t left = *index;
+    size_t at = 0;
+    for (; at < last && left >= link_at(links, at).count; at++) {
+        left -= link_at(links, at).count;
+    }
+    *index = left;
+    return at;
+}
+
 bool chunks_find(struct document *document, uint64_t id, uint64_t index, struct chunk *ret_chunk)
 {
     uint64_t within = index;
@@ -35,18 +49,6 @@ uint64_t branch_count(struct slice links)
         count += link_at(links, i).count;
     }
     return count;
-}
-
-size_t branch_find(struct slice links, uint64_t *index)
-{
-    const size_t last = links.size / PACKED_LINK_SIZE - 1;
-    uint64_t left = *index;
-    size_t at = 0;
-    for (; at < last && left >= link_at(links, at).count; at++) {
-        left -= link_at(links, at).count;
-    }
-    *index = left;
-    return at;
 }
 
 /* ---- changes ---- */

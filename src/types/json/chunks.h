@@ -68,10 +68,6 @@ static inline struct link link_at(struct slice links, size_t index)
 /* Returns the number of values below some links. */
 uint64_t branch_count(struct slice links);
 
-/* Returns the index of the link that leads to the value with this index, or else that of the last
- * link. Subtracts the values below the earlier links from `*index`. */
-size_t branch_find(struct slice links, uint64_t *index);
-
 /* ---- changes ---- */
 
 /*

@@ -63,6 +63,23 @@ const char *rdb_kind_name(enum rdb_kind kind)
                                         : value_type_name(kind - RDB_KIND_KNOWN_MODULE);
 }
 
+/* Returns the name of a type whose number is known but whose layout is not; otherwise NULL. */
+static const char *rdb_unreadable_name(const struct rdb_input *input, uint8_t type)
+{
+    enum { BITMAP = 33, SET_LISTPACK_EXPIRING = 34, SET_EXPIRING = 35, RATE_LIMITER = 36 };
+    switch (input->is_valkey ? 0 : type) {
+    case BITMAP:
+        return "a Redis 8.12 compressed bitmap";
+    case SET_LISTPACK_EXPIRING:
+    case SET_EXPIRING:
+        return "a Redis 8.12 set with expiring members";
+    case RATE_LIMITER:
+        return "a Redis 8.12 rate limiter";
+    default:
+        return NULL;
+    }
+}
+
 enum rdb_kind rdb_kind_of(struct rdb_input *input, uint8_t type)
 {
     const bool is_only_redis = input->is_valkey && type > RDB_HASH_EXPIRING_EARLY;
@@ -343,20 +360,4 @@ const struct rdb_foreign *rdb_foreign_of(const struct rdb_input *input, uint8_t 
         }
     }
     return NULL;
-}
-
-const char *rdb_unreadable_name(const struct rdb_input *input, uint8_t type)
-{
-    enum { BITMAP = 33, SET_LISTPACK_EXPIRING = 34, SET_EXPIRING = 35, RATE_LIMITER = 36 };
-    switch (input->is_valkey ? 0 : type) {
-    case BITMAP:
-        return "a Redis 8.12 compressed bitmap";
-    case SET_LISTPACK_EXPIRING:
-    case SET_EXPIRING:
-        return "a Redis 8.12 set with expiring members";
-    case RATE_LIMITER:
-        return "a Redis 8.12 rate limiter";
-    default:
-        return NULL;
-    }
 }

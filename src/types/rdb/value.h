@@ -97,7 +97,4 @@ struct rdb_foreign {
 /* Returns NULL if the type is not one of these. */
 const struct rdb_foreign *rdb_foreign_of(const struct rdb_input *input, uint8_t type);
 
-/* Returns the name of a type whose number is known but whose layout is not; otherwise NULL. */
-const char *rdb_unreadable_name(const struct rdb_input *input, uint8_t type);
-
 #endif

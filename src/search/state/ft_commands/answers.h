@@ -6,7 +6,6 @@
 #include "search/state/merge/search_parts.h"
 #include "search/state/merge/steps.h"
 
-void answer_search(struct search *search, struct reader *arguments);
 void answer_aggregate(struct search *search, struct reader *arguments);
 void answer_hybrid(struct search *search, struct reader *arguments);
 

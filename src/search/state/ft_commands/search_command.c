@@ -126,7 +126,7 @@ static void on_explain_lines(struct search *search, const struct query *query,
     put_explanation(search, query, put_lines);
 }
 
-void answer_search(struct search *search, struct reader *arguments)
+static void answer_search(struct search *search, struct reader *arguments)
 {
     answer_query(search, arguments, results_put);
 }

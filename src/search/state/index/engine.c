@@ -30,7 +30,8 @@ static const struct prefix_node *climb(const struct prefix_node *node, struct sl
     return node;
 }
 
-void directory_fill(struct index_directory *directory, const struct list *indexes)
+/* Fills an empty directory from a list that is in the order of names. May pause. */
+static void directory_fill(struct index_directory *directory, const struct list *indexes)
 {
     struct index_directory filled = {0};
     struct sorter sorter;
@@ -62,13 +63,15 @@ void directory_fill(struct index_directory *directory, const struct list *indexe
     *directory = filled;
 }
 
-void directory_clear(struct index_directory *directory)
+static void directory_clear(struct index_directory *directory)
 {
     arena_done(&directory->arena);
     *directory = (struct index_directory){0};
 }
 
-struct search_index **directory_find(const struct index_directory *directory, struct slice name)
+/* Returns NULL if there is no such index. */
+static struct search_index **directory_find(const struct index_directory *directory,
+                                            struct slice name)
 {
     for (size_t low = 0, high = directory->count; low < high;) {
         const size_t middle = low + (high - low) / 2;

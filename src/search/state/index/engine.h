@@ -39,13 +39,6 @@ struct index_directory {
     size_t prefix_count;
 };
 
-/* Fills an empty directory from a list that is in the order of names. May pause. */
-void directory_fill(struct index_directory *directory, const struct list *indexes);
-void directory_clear(struct index_directory *directory);
-
-/* Returns NULL if there is no such index. */
-struct search_index **directory_find(const struct index_directory *directory, struct slice name);
-
 /* Returns the longest prefix of a key, whose ancestors are all the others; or NULL. */
 const struct prefix_node *directory_match(const struct index_directory *directory,
                                           struct slice key);
