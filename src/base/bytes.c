@@ -1,7 +1,6 @@
 #include "base/bytes.h"
 
 #include "base/amounts.h"
-#include "base/assert.h"
 #include "base/memory.h"
 
 #include <stdio.h>

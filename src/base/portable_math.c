@@ -14,7 +14,6 @@
 #include <float.h>
 #include <math.h>
 #include <stdint.h>
-#include <string.h>
 
 STATIC_CHECK(FLT_EVAL_METHOD == 0, "each operation rounds to a double");
 

@@ -2,10 +2,8 @@
 
 #include "base/memory.h"
 #include "cluster/interface/observe.h"
-#include "etcd/auth/token.h"
 #include "etcd/gateway/gateway.h"
 #include "etcd/http2/http2.h"
-#include "etcd/maintenance/cluster.h"
 #include "etcd/rights.h"
 #include "etcd/services.h"
 #include "etcd/state/auth.h"

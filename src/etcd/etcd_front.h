@@ -9,7 +9,6 @@
 #include "store/tree/items.h"
 
 struct etcd_services;
-struct front;
 struct kvapp_node;
 struct token_uses;
 

@@ -3,7 +3,6 @@
 #include "base/protobuf.h"
 #include "etcd/auth/token.h"
 #include "etcd/etcd_front.h"
-#include "etcd/state/auth.h"
 #include "io/tls.h"
 #include "server/connections/front.h"
 #include "server/logins/acl_rights.h"

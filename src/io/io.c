@@ -15,7 +15,6 @@
 #include "io/name_cache.h"
 #include "io/posix.h"
 #include "io/threads/threads.h"
-#include "kvapp/err.h"
 
 #include <errno.h>
 #include <stdio.h>

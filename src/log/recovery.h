@@ -29,13 +29,10 @@
 #define LOG_RECOVERY_H
 
 #include "io/io.h"
-#include "log/batch.h"
 #include "log/data_dir.h"
 #include "log/log_walk.h"
 #include "log/read_retry.h"
-#include "log/segment.h"
 #include "log/snapshot_walk.h"
-#include "log/vote.h"
 
 /* Advice for damage that the peers cannot repair. An empty or older directory would be worse than
  * none: the server would vote without knowing what it has acknowledged. */

@@ -1,6 +1,5 @@
 #include "log/snapshot_list.h"
 
-#include "log/snapshot.h"
 #include "log/storage_internal.h"
 
 #include <stdio.h>

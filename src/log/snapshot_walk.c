@@ -1,7 +1,6 @@
 #include "log/snapshot_walk.h"
 
 #include "base/assert.h"
-#include "base/memory.h"
 #include "kvapp/err.h"
 #include "log/storage.h"
 

@@ -2,7 +2,6 @@
 
 #include "server/connections/front.h"
 #include "server/logins/login_native.h"
-#include "wire/native_frames/frame_reader.h"
 #include "wire/native_frames/native.h"
 
 /* There are no users yet, so only the server's options can name an administrator. */

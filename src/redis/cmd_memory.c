@@ -1,8 +1,6 @@
 /* MEMORY, except MEMORY USAGE, which looks at a key: src/store/commands/keys.c. */
 #include "cluster/interface/health.h"
-#include "io/process.h"
 #include "redis/execute.h"
-#include "redis/info.h"
 #include "server/connections/front.h"
 
 #include <malloc.h>

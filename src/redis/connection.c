@@ -21,7 +21,6 @@
 #include "redis/large_requests/large.h"
 #include "redis/pubsub/large_publish.h"
 #include "redis/request_job.h"
-#include "server/connections/front.h"
 #include "wire/native_frames/frame_reader.h"
 
 #include <stdlib.h>

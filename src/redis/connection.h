@@ -4,10 +4,8 @@
 #ifndef REDIS_CONNECTION_H
 #define REDIS_CONNECTION_H
 
-#include "base/hash_table.h"
 #include "base/limits.h"
 #include "base/list.h"
-#include "base/prng.h"
 #include "redis/administration/kept_parameters.h"
 #include "redis/client_state/pause.h"
 #include "redis/client_state/tracking.h"

@@ -4,7 +4,6 @@
 #include "redis/members.h"
 
 #include "redis/state/handlers.h"
-#include "server/connections/front.h"
 #include "server/route.h"
 
 #include <inttypes.h>

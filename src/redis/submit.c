@@ -19,7 +19,6 @@
 #include "server/connections/activity.h"
 #include "server/connections/front.h"
 #include "server/route.h"
-#include "store/commands/call.h"
 #include "store/commands/check.h"
 #include "store/executor/continuation.h"
 #include "wire/peer_frames/script_request.h"

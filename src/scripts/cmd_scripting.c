@@ -5,14 +5,11 @@
  */
 #include "scripts/front.h"
 
-#include "base/memory.h"
 #include "redis/request_job.h"
 #include "redis/state/message_limit.h"
 #include "scripts/state/functions.h"
 #include "scripts/state/script.h"
 #include "store/commands/call.h"
-
-#include <stdlib.h>
 
 static bool is_fcall(const struct command_row *row)
 {

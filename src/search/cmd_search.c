@@ -9,7 +9,6 @@
 #include "server/connections/front.h"
 #include "shards/redis_cluster/slot_report.h"
 #include "shards/shards.h"
-#include "shards/slot_check.h"
 #include "store/users/key_rules.h"
 
 /* ---- errors ---- */

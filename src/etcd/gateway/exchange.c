@@ -4,7 +4,6 @@
 #include "etcd/grpc/grpc.h"
 #include "etcd/services.h"
 #include "etcd/transport.h"
-#include "server/connections/connections.h"
 #include "server/http_port/http_host.h"
 
 #include <strings.h>

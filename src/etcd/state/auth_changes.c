@@ -5,7 +5,6 @@
 #include "etcd/state/execute.h"
 #include "etcd/state/import.h"
 #include "etcd/state/messages.h"
-#include "store/records/trust.h"
 
 /* bytes of a user's roles, or of a role's permissions */
 enum { ITEM_SIZE_MAX = LIMIT(256 * 1024, 2048) };

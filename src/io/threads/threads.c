@@ -13,7 +13,6 @@
 #include "io/threads/threads.h"
 
 #include "base/memory.h"
-#include "io/posix.h"
 #include "io/process.h"
 
 #include <errno.h>

@@ -6,14 +6,9 @@
 #include "redis/execute.h"
 #include "server/connections/front.h"
 
-#include "base/amounts.h"
 #include "base/stand_in.h"
-#include "store/commands/call.h"
 #include "store/records/settings.h"
 #include "store/values/events.h"
-
-#include <inttypes.h>
-#include <stdio.h>
 
 /* The parameters of one request, by where they are set. */
 struct split {

@@ -3,7 +3,6 @@
  */
 #include "redis/client_state/cmd_client.h"
 
-#include "redis/execute.h"
 #include "redis/replicas/replication.h"
 #include "server/connections/front.h"
 

@@ -34,9 +34,7 @@
 #include "redis/client_state/tracked_keys.h"
 #include "redis/client_state/tracked_prefixes.h"
 #include "redis/hooks.h"
-#include "redis/state/handlers.h"
 
-struct client_connection;
 struct kv;
 struct front;
 struct redis_connection;

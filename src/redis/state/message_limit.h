@@ -4,7 +4,6 @@
 
 #include "redis/state/handlers.h"
 #include "redis/state/resp/resp_write.h"
-#include "redis/state/subscriptions.h"
 
 enum {
     PUBLISHED_TEXT_MAX = LIMIT(64 * 1024 * 1024, 32 * 1024), /* bytes of a message */

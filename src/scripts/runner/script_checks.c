@@ -8,7 +8,6 @@
 #include "cluster/quarantine/quarantine.h"
 #include "cluster/staging/stage.h"
 #include "cluster/writes/write_queue.h"
-#include "store/commands/call.h"
 #include "store/commands/check.h"
 #include "store/executor/executor.h"
 

@@ -10,7 +10,6 @@
 #include "scripts/state/script_cache.h"
 #include "store/commands/call.h"
 #include "store/commands/check.h"
-#include "store/encoding/command_iterator.h"
 #include "store/executor/fork_notes.h"
 #include "store/kv/kv.h"
 

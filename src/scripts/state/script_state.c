@@ -6,14 +6,12 @@
 #include "base/prefault.h"
 #include "redis/state/message_limit.h"
 #include "redis/state/request_slots.h"
-#include "redis/state/translate.h"
 #include "store/commands/call.h"
 #include "store/commands/check.h"
 #include "store/commands/command_table.h"
 #include "store/commands/store.h"
 #include "store/executor/executor.h"
 #include "store/executor/fork_notes.h"
-#include "store/kv/kv.h"
 #include "store/users/key_rules.h"
 
 /* Work is counted as in store/executor/work_budget.h. */

@@ -12,7 +12,6 @@
 #define SCRIPTS_STATE_SCRIPT_STATE_H
 
 #include "base/prng.h"
-#include "redis/state/handlers.h"
 #include "redis/state/subscriptions.h"
 #include "redis/state/translate.h"
 #include "scripts/state/script_calls.h"

@@ -24,7 +24,6 @@
 #include "base/limits.h"
 #include "base/prefault.h"
 #include "store/commands/call.h"
-#include "store/commands/check.h"
 #include "store/commands/operations.h"
 #include "store/executor/fork_notes.h"
 #include "store/kv/kv.h"

@@ -3,7 +3,6 @@
 #include "search/state/extract.h"
 
 #include "base/amounts.h"
-#include "base/list.h"
 #include "base/memory.h"
 #include "base/number.h"
 #include "base/pause.h"

@@ -2,7 +2,6 @@
 #include "search/state/source.h"
 
 #include "base/amounts.h"
-#include "base/list.h"
 #include "store/commands/operations.h"
 #include "store/values/expiry.h"
 #include "store/values/string_value.h"

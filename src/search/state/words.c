@@ -3,7 +3,6 @@
 #include "base/amounts.h"
 #include "base/hash.h"
 #include "base/hash_table.h"
-#include "base/list.h"
 #include "base/memory.h"
 #include "base/pause.h"
 #include "base/utf8.h"

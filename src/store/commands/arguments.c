@@ -5,9 +5,7 @@
 #include "base/pause.h"
 #include "base/prng.h"
 #include "store/commands/translation.h"
-#include "store/encoding/plain_command.h"
 #include "store/executor/fork_notes.h"
-#include "store/large_values/large_elements.h"
 #include "store/values/expiry.h"
 
 #include <stdlib.h>

@@ -11,7 +11,6 @@
 
 #include "store/commands/call_numbers.h"
 #include "store/encoding/command_row.h"
-#include "store/values/value_types.h"
 
 /* The table of each block, or NULL. src/features_store.c defines the array. */
 extern const struct command_rows *const call_blocks[CALL_BLOCKS];

@@ -6,8 +6,6 @@
 #include "store/commands/call.h"
 #include "store/commands/internal_call.h"
 #include "store/commands/translation.h"
-#include "store/encoding/command.h"
-#include "store/encoding/command_iterator.h"
 #include "store/encoding/plain_command.h"
 #include "store/large_values/uploads.h"
 

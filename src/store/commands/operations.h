@@ -12,7 +12,6 @@
 #include "store/commands/store.h"
 #include "store/encoding/command_iterator.h"
 #include "store/encoding/command_row.h"
-#include "store/executor/executor.h"
 #include "store/executor/work.h"
 #include "store/large_values/loans.h"
 

@@ -8,10 +8,7 @@
 
 #include "base/limits.h"
 #include "base/prefault.h"
-#include "store/commands/call.h"
 #include "store/encoding/command_row.h"
-#include "store/encoding/reply_value.h"
-#include "store/feature.h"
 
 #include <stdlib.h>
 

@@ -18,7 +18,6 @@
 #include "base/amounts.h"
 #include "base/assert.h"
 #include "base/hash.h"
-#include "base/limits.h"
 #include "base/memory.h"
 #include "store/commands/check.h"
 #include "store/commands/operations.h"

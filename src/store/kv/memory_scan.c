@@ -1,10 +1,8 @@
 #include "store/kv/memory_scan.h"
 
 #include "base/amounts.h"
-#include "base/limits.h"
 #include "base/memory.h"
 #include "store/kv/etcd_databases.h"
-#include "store/values/collection.h"
 #include "store/values/map.h"
 #include "store/values/string_value.h"
 #include "store/values/value_kind.h"

@@ -42,7 +42,7 @@ enum {
     ENTRY_VALUE_INLINE_MAX = LIMIT(4096, 256),
 };
 
-/* As large_elements_fit, for the fields of a stream's entry: alternating names and values. */
+/* Whether the sizes are valid in the fields of a stream's entry: alternating names and values. */
 bool stream_fields_fit(struct reader fields, size_t member_max);
 
 /* Whether row_has_members is true for the call, and the call has OPTION_LARGE_MEMBERS. */

@@ -1,9 +1,6 @@
 #include "store/strings/growth.h"
 
-#include "base/amounts.h"
-#include "base/number.h"
 #include "store/commands/call.h"
-#include "store/commands/internal_call.h"
 #include "store/encoding/command_iterator.h"
 #include "store/values/map.h"
 #include "store/values/string_value.h"

@@ -3,7 +3,6 @@
  * its length. The operation GET is here too, as the special case of reading all bytes.
  */
 #include "base/limits.h"
-#include "store/commands/arguments.h"
 #include "store/commands/operations.h"
 #include "store/commands/rendering.h"
 #include "store/values/item_digest.h"

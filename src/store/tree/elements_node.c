@@ -3,7 +3,6 @@
 #include "store/tree/elements_node.h"
 
 #include "base/assert.h"
-#include "base/limits.h"
 #include "store/tree/elements_search.h"
 #include "store/tree/item_record.h"
 #include "store/tree/large_element.h"

@@ -2,7 +2,6 @@
 
 #include "base/amounts.h"
 #include "base/assert.h"
-#include "store/tree/elements_node.h"
 #include "store/tree/tree_memory.h"
 
 /* Writes a number in four bytes, or eight if the record is wide. */

@@ -5,7 +5,6 @@
 #include "store/values/collection.h"
 
 #include "base/assert.h"
-#include "store/tree/elements.h"
 #include "store/values/map.h"
 #include "store/values/string_value.h"
 #include "store/values/usage.h"

@@ -2,7 +2,6 @@
 #include "store/values/map.h"
 
 #include "base/hash.h"
-#include "base/limits.h"
 #include "store/values/collection.h"
 #include "store/values/item_digest.h"
 #include "store/values/usage.h"

@@ -5,11 +5,9 @@
 #include "types/bitmap/bitmap.h"
 #include "base/amounts.h"
 #include "base/limits.h"
-#include "base/number.h"
 #include "store/commands/arguments.h"
 #include "store/commands/call_numbers.h"
 #include "store/commands/operations.h"
-#include "store/encoding/command_row.h"
 #include "types/effects/verbatim.h"
 
 /* ---- one bit ---- */

@@ -1,7 +1,6 @@
 #include "types/dump/load.h"
 
 #include "base/number.h"
-#include "store/commands/call.h"
 #include "store/values/usage.h"
 
 const char load_busy_error[] = "BUSYKEY Target key name already exists.";

@@ -13,7 +13,6 @@
 #ifndef TYPES_DUMP_SYNONYM_TREE_H
 #define TYPES_DUMP_SYNONYM_TREE_H
 
-#include "base/feature_level.h"
 #include "store/tree/item.h"
 
 struct map;

@@ -1,6 +1,5 @@
 #include "types/hash/hash_fields.h"
 
-#include "store/commands/arguments.h"
 #include "store/large_values/large_elements.h"
 #include "store/tree/elements.h"
 #include "store/values/string_value.h"

@@ -3,7 +3,6 @@
  * contracts.
  */
 #include "base/pause.h"
-#include "store/commands/call.h"
 #include "store/large_values/large_elements.h"
 #include "store/values/string_value.h"
 #include "types/dump/dump.h"

@@ -3,7 +3,6 @@
 
 #include "base/hash.h"
 #include "base/number.h"
-#include "types/json/document.h"
 #include "types/json/parser.h"
 
 #include <math.h>

@@ -1,8 +1,6 @@
 /* Dumps and loads documents. Their element in KV.LOAD is the JSON text, or a part of it
  * (text_parts.h). */
 #include "base/amounts.h"
-#include "base/pause.h"
-#include "types/dump/dump.h"
 #include "types/json/cbor.h"
 #include "types/json/document_write.h"
 #include "types/json/json_kind.h"

@@ -1,7 +1,6 @@
 /* The commands that read JSON documents. */
 #include "base/amounts.h"
 #include "store/commands/call.h"
-#include "store/values/value_kind.h"
 #include "types/json/name_index.h"
 #include "types/json/packed.h"
 #include "types/json/query.h"

@@ -2,7 +2,6 @@
 #include "base/amounts.h"
 #include "base/portable_math.h"
 #include "store/commands/call.h"
-#include "store/values/value_kind.h"
 #include "types/json/update.h"
 
 #include <math.h>

@@ -1,7 +1,6 @@
 /* The commands that set, merge and delete the values of JSON documents. */
 #include "store/commands/call.h"
 #include "store/values/savepoint.h"
-#include "store/values/value_kind.h"
 #include "types/json/merge.h"
 #include "types/json/update.h"
 

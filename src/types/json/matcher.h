@@ -6,7 +6,6 @@
 #ifndef TYPES_JSON_MATCHER_H
 #define TYPES_JSON_MATCHER_H
 
-#include "base/feature_level.h"
 #include "store/commands/store.h"
 #include "types/json/document.h"
 #include "types/json/path.h"

@@ -6,7 +6,6 @@
 #define TYPES_JSON_QUERY_H
 
 #include "store/commands/arguments.h"
-#include "store/encoding/command_row.h"
 #include "types/json/matcher.h"
 #include "types/json/parser.h"
 #include "types/json/printer.h"

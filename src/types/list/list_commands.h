@@ -3,7 +3,6 @@
 #ifndef TYPES_LIST_LIST_COMMANDS_H
 #define TYPES_LIST_LIST_COMMANDS_H
 
-#include "store/encoding/command_row.h"
 #include "store/large_values/large_elements.h"
 #include "store/values/collection.h"
 

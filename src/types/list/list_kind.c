@@ -5,7 +5,6 @@
 #include "base/amounts.h"
 #include "base/hash.h"
 #include "base/pause.h"
-#include "store/commands/call.h"
 #include "types/dump/dump.h"
 #include "types/dump/load.h"
 #include "types/effects/compare.h"

@@ -3,7 +3,6 @@
 #define TYPES_MULTI_TYPE_MULTI_TYPE_H
 
 #include "store/commands/waits.h"
-#include "store/feature.h"
 
 void execute_sort(struct store *store, struct reader *arguments, struct reply *reply);
 void collection_match(struct store *store, const struct command *command, struct reply *reply);

@@ -2,7 +2,6 @@
 
 #include "base/double_bits.h"
 #include "store/values/value_kind.h"
-#include "types/rdb/format.h"
 #include "types/rdb/module.h"
 #include "types/rdb/packed.h"
 #include "types/rdb/template.h"

@@ -8,7 +8,6 @@
 #include "types/set/set_algebra.h"
 
 #include "base/amounts.h"
-#include "base/assert.h"
 #include "base/memory.h"
 #include "store/commands/arguments.h"
 #include "store/values/collection.h"

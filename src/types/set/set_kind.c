@@ -3,7 +3,6 @@
  * contracts.
  */
 #include "base/pause.h"
-#include "store/commands/call.h"
 #include "types/dump/dump.h"
 #include "types/dump/load.h"
 #include "types/effects/compare.h"

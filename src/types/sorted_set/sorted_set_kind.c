@@ -6,7 +6,6 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "base/pause.h"
-#include "store/commands/call.h"
 #include "types/dump/dump.h"
 #include "types/dump/load.h"
 #include "types/effects/compare.h"

@@ -5,7 +5,6 @@
  */
 #include "types/stream/stream_commands.h"
 
-#include "store/large_values/large_elements.h"
 #include "store/records/follow.h"
 
 /* The ids of the stream of changes are revisions, so clients may not choose any. */

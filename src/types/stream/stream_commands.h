@@ -2,10 +2,8 @@
 #ifndef TYPES_STREAM_STREAM_COMMANDS_H
 #define TYPES_STREAM_STREAM_COMMANDS_H
 
-#include "base/feature_level.h"
 #include "store/commands/arguments.h"
 #include "store/commands/waits.h"
-#include "store/encoding/command_row.h"
 #include "types/stream/stream_groups.h"
 #include "types/stream/stream_producers.h"
 

@@ -1,6 +1,5 @@
 #include "types/stream/stream_kind.h"
 
-#include "store/commands/call.h"
 #include "types/stream/stream.h"
 
 static uint64_t length(const struct collection *collection)

@@ -12,7 +12,6 @@
 #include "base/amounts.h"
 #include "base/assert.h"
 #include "base/limits.h"
-#include "base/pause.h"
 #include "store/executor/executor.h"
 #include "store/executor/fork_notes.h"
 #include "store/values/savepoint.h"

@@ -14,7 +14,6 @@
 #define REDIS_RESP_RESP_DECODE_H
 
 #include "base/bytes.h"
-#include "base/limits.h"
 #include "kvapp/err.h"
 #include "store/commands/command_table.h"
 

@@ -7,7 +7,6 @@
 #include "base/number.h"
 
 #include <stdarg.h>
-#include <stdio.h>
 
 static void put_string(struct buf *out, const char *string)
 {

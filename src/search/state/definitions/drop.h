@@ -3,7 +3,6 @@
 #ifndef SEARCH_STATE_DEFINITIONS_DROP_H
 #define SEARCH_STATE_DEFINITIONS_DROP_H
 
-#include "base/feature_level.h"
 #include "search/state/definitions/schema.h"
 #include "store/commands/store.h"
 

@@ -2,7 +2,6 @@
  * here, which gives the same order for keys that are numbered. */
 #include "search/state/execution/fusion.h"
 
-#include "base/amounts.h"
 #include "base/memory.h"
 #include "base/sorter.h"
 #include "search/state/execution/plan.h"

@@ -5,7 +5,6 @@
  * A Redis primary sends its replicas variants such as FT._CREATEIFNX, which also succeed if their
  * change was made before.
  */
-#include "base/amounts.h"
 #include "search/state/definitions/catalog.h"
 #include "search/state/definitions/drop.h"
 #include "search/state/definitions/schema.h"
@@ -13,9 +12,7 @@
 #include "search/state/ft_commands/synonym_commands.h"
 #include "search/state/merge/search_parts.h"
 #include "search/state/source.h"
-#include "store/commands/arguments.h"
 #include "store/commands/call.h"
-#include "store/slots/shared_items.h"
 #include "store/users/selector.h"
 
 enum { NAMES_MAX = LIMIT(1024, 8) }; /* indexes, and as many aliases */

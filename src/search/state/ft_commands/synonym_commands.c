@@ -3,8 +3,6 @@
 #include "search/state/definitions/catalog.h"
 #include "search/state/definitions/synonyms.h"
 #include "search/state/ft_commands/catalog_change.h"
-#include "store/commands/arguments.h"
-#include "store/commands/call.h"
 #include "store/commands/store.h"
 #include "store/users/selector.h"
 

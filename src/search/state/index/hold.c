@@ -1,6 +1,5 @@
 #include "search/state/index/hold.h"
 
-#include "base/amounts.h"
 #include "base/memory.h"
 #include "search/state/merge/search_parts.h"
 #include "search/state/words.h"

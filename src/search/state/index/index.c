@@ -5,7 +5,6 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "search/state/index/saved_index.h"
-#include "search/state/index/sorted_list.h"
 #include "search/state/index/terms.h"
 #include "search/state/query/synonym_table.h"
 #include "search/state/vector/vector_index.h"

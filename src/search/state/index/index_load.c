@@ -2,7 +2,6 @@
  * the file, so that its id stays valid. The functions are declared in saved_index.h. */
 #include "search/state/index/saved_index.h"
 
-#include "base/amounts.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/mutation.h"

@@ -1,7 +1,6 @@
 /* Checks the options as far as possible without the schema. Lists stay in the arguments. */
 #include "search/state/query/request.h"
 
-#include "base/amounts.h"
 #include "base/number.h"
 
 #include <inttypes.h>

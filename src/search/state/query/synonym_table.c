@@ -2,7 +2,6 @@
 
 #include "base/arena.h"
 #include "base/hash.h"
-#include "base/list.h"
 #include "base/memory.h"
 #include "search/state/words.h"
 

@@ -4,7 +4,6 @@
 
 #include "store/commands/arguments.h"
 #include "types/sorted_set/geo/points.h"
-#include "types/sorted_set/sorted_set.h"
 
 /* Reads a longitude and a latitude. */
 bool parse_point(struct store *store, struct reader *arguments, struct geo_point *ret_point);
