@@ -314,6 +314,9 @@ bool acl_prepare(struct client_connection *connection, struct resp_request *requ
 /* ---- rows ---- */
 
 #define ROW_DEFAULTS .group = "server"
+#define LIKE_ACL_LOAD                                                                              \
+    .arity = 2, .flags = ROW_NOSCRIPT | ROW_ANY_TIME | ROW_ADMIN, .complexity = "O(1)",            \
+    .redis = HANDLER(.execute = cmd_ok)
 
 static const struct command_row rows[] = {
     {.name = WITH_DEFAULTS("acl|cat"),
@@ -357,12 +360,9 @@ static const struct command_row rows[] = {
      .redis = HANDLER(.execute = cmd_acl_list, .id = REDIS_ACL_LIST)},
     /* A user is stored on a quorum when ACL SETUSER replies: there is nothing to load or save. */
     {.name = WITH_DEFAULTS("acl|load"),
-     .arity = 2,
-     .flags = ROW_NOSCRIPT | ROW_ANY_TIME | ROW_ADMIN,
      .since = "6.0.0",
-     .complexity = "O(1)",
      .summary = "Does nothing: changes to users are persisted immediately",
-     .redis = HANDLER(.execute = cmd_ok)},
+     LIKE_ACL_LOAD},
     {.name = WITH_DEFAULTS("acl|log"),
      .arity = -2,
      .flags = ROW_NOSCRIPT | ROW_ANY_TIME | ROW_ADMIN,
@@ -372,12 +372,9 @@ static const struct command_row rows[] = {
      .syntax = "[count:integer | RESET]",
      .redis = HANDLER(.execute = cmd_acl_log)},
     {.name = WITH_DEFAULTS("acl|save"),
-     .arity = 2,
-     .flags = ROW_NOSCRIPT | ROW_ANY_TIME | ROW_ADMIN,
      .since = "6.0.0",
-     .complexity = "O(1)",
      .summary = "Does nothing: changes to users are persisted immediately",
-     .redis = HANDLER(.execute = cmd_ok)},
+     LIKE_ACL_LOAD},
     {.name = WITH_DEFAULTS("acl|users"),
      .arity = 2,
      .flags = ROW_NOSCRIPT | ROW_ANY_TIME | ROW_ADMIN,

@@ -134,6 +134,9 @@ static void cmd_sentinel_sentinels(const struct handler_call *call)
 /* ---- rows ---- */
 
 #define ROW_DEFAULTS .group = "sentinel", .categories = "connection"
+#define LIKE_SENTINEL_SLAVES                                                                       \
+    .arity = 3, .complexity = "O(N), N replicas", .syntax = "master-name",                         \
+    .redis = HANDLER(.execute = cmd_sentinel_replicas)
 
 static const struct command_row rows[] = {
     {.name = WITH_DEFAULTS("sentinel|get-master-addr-by-name"),
@@ -157,12 +160,9 @@ static const struct command_row rows[] = {
      .summary = "Describes every primary; there is one",
      .redis = HANDLER(.execute = cmd_sentinel_masters)},
     {.name = WITH_DEFAULTS("sentinel|replicas"),
-     .arity = 3,
      .since = "5.0.0",
-     .complexity = "O(N), N replicas",
      .summary = "Describes the replicas",
-     .syntax = "master-name",
-     .redis = HANDLER(.execute = cmd_sentinel_replicas)},
+     LIKE_SENTINEL_SLAVES},
     {.name = WITH_DEFAULTS("sentinel|sentinels"),
      .arity = 3,
      .since = "2.8.4",
@@ -171,12 +171,9 @@ static const struct command_row rows[] = {
      .syntax = "master-name",
      .redis = HANDLER(.execute = cmd_sentinel_sentinels)},
     {.name = WITH_DEFAULTS("sentinel|slaves"),
-     .arity = 3,
      .since = "2.8.0",
-     .complexity = "O(N), N replicas",
      .summary = "Describes the replicas",
-     .syntax = "master-name",
-     .redis = HANDLER(.execute = cmd_sentinel_replicas)},
+     LIKE_SENTINEL_SLAVES},
 };
 
 const struct command_rows redis_sentinel_rows = COMMAND_ROWS(rows);

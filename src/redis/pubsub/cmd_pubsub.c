@@ -365,6 +365,9 @@ static void cmd_pubsub_numpat(const struct handler_call *call)
 /* ---- rows ---- */
 
 #define ROW_DEFAULTS .group = "pubsub"
+#define LIKE_PUBSUB_CHANNELS                                                                       \
+    .arity = -2, .flags = ROW_PUBSUB | ROW_ANY_TIME, .syntax = "[pattern]",                        \
+    .redis = HANDLER(.execute = cmd_pubsub_channels)
 
 static const struct command_row rows[] = {
     {.name = WITH_DEFAULTS("psubscribe"),
@@ -386,14 +389,11 @@ static const struct command_row rows[] = {
      .variant = CHANNEL_PLAIN,
      .redis = HANDLER(.execute = cmd_publish, .id = REDIS_PUBLISH)},
     {.name = WITH_DEFAULTS("pubsub|channels"),
-     .arity = -2,
-     .flags = ROW_PUBSUB | ROW_ANY_TIME,
      .since = "2.8.0",
      .complexity = "O(N), N channels",
      .summary = "Returns the channels with subscribers",
-     .syntax = "[pattern]",
      .variant = CHANNEL_PLAIN,
-     .redis = HANDLER(.execute = cmd_pubsub_channels)},
+     LIKE_PUBSUB_CHANNELS},
     {.name = WITH_DEFAULTS("pubsub|numpat"),
      .arity = 2,
      .flags = ROW_PUBSUB | ROW_ANY_TIME,
@@ -411,14 +411,11 @@ static const struct command_row rows[] = {
      .variant = CHANNEL_PLAIN,
      .redis = HANDLER(.execute = cmd_pubsub_numsub)},
     {.name = WITH_DEFAULTS("pubsub|shardchannels"),
-     .arity = -2,
-     .flags = ROW_PUBSUB | ROW_ANY_TIME,
      .since = "7.0.0",
      .complexity = "O(N), N shard channels",
      .summary = "Returns the shard channels with subscribers",
-     .syntax = "[pattern]",
      .variant = CHANNEL_SHARD,
-     .redis = HANDLER(.execute = cmd_pubsub_channels)},
+     LIKE_PUBSUB_CHANNELS},
     {.name = WITH_DEFAULTS("pubsub|shardnumsub"),
      .arity = -2,
      .flags = ROW_PUBSUB | ROW_ANY_TIME,

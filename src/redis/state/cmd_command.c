@@ -475,6 +475,9 @@ static void describe_count(const struct redis_index *index, const struct resp_re
 /* ---- rows ---- */
 
 #define ROW_DEFAULTS .group = "server", .categories = "connection"
+#define LIKE_COMMAND_GETKEYS                                                                       \
+    .arity = -4, .flags = ROW_ANY_TIME, .complexity = "O(N), N arguments",                         \
+    .redis = HANDLER(.describe = describe_keys)
 
 static const struct command_row rows[] = {
     {.name = WITH_DEFAULTS("command"),
@@ -500,19 +503,13 @@ static const struct command_row rows[] = {
      .syntax = "[command-name...]",
      .redis = HANDLER(.describe = describe_docs)},
     {.name = WITH_DEFAULTS("command|getkeys"),
-     .arity = -4,
-     .flags = ROW_ANY_TIME,
      .since = "2.8.13",
-     .complexity = "O(N), N arguments",
      .summary = "Returns the keys in a command's arguments",
-     .redis = HANDLER(.describe = describe_keys)},
+     LIKE_COMMAND_GETKEYS},
     {.name = WITH_DEFAULTS("command|getkeysandflags"),
-     .arity = -4,
-     .flags = ROW_ANY_TIME,
      .since = "7.0.0",
-     .complexity = "O(N), N arguments",
      .summary = "Returns the keys in a command's arguments, and what the command does with each",
-     .redis = HANDLER(.describe = describe_keys)},
+     LIKE_COMMAND_GETKEYS},
     {.name = WITH_DEFAULTS("command|info"),
      .arity = -2,
      .flags = ROW_ANY_TIME,

@@ -9,6 +9,12 @@
 #define HAS_NO_MODULES "kvapp does not load modules. Use scripts or functions instead"
 
 #define ROW_DEFAULTS .group = "server"
+#define LIKE_MODULE_LOAD                                                                           \
+    .arity = -3, .flags = ROW_ADMIN | ROW_NOSCRIPT, .complexity = "O(1)",                          \
+    .syntax = "path [arg...]", .redis = REFUSED(HAS_NO_MODULES)
+#define LIKE_SLAVEOF                                                                               \
+    .arity = 3, .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_STALE, .complexity = "O(1)",               \
+    .syntax = "host port:integer", .redis = REFUSED(HAS_NO_MASTER)
 
 static const struct command_row rows[] = {
     {.name = WITH_DEFAULTS("kv.etcd"),
@@ -31,21 +37,13 @@ static const struct command_row rows[] = {
      .redis = REFUSED("kvapp does not connect to addresses that clients specify. Read the keys "
                       "with DUMP, and write them to the other server with RESTORE")},
     {.name = WITH_DEFAULTS("module|load"),
-     .arity = -3,
-     .flags = ROW_ADMIN | ROW_NOSCRIPT,
      .since = "4.0.0",
-     .complexity = "O(1)",
      .summary = "Not supported: the modules are built in",
-     .syntax = "path [arg...]",
-     .redis = REFUSED(HAS_NO_MODULES)},
+     LIKE_MODULE_LOAD},
     {.name = WITH_DEFAULTS("module|loadex"),
-     .arity = -3,
-     .flags = ROW_ADMIN | ROW_NOSCRIPT,
      .since = "7.0.0",
-     .complexity = "O(1)",
      .summary = "Not supported: the modules are built in",
-     .syntax = "path [arg...]",
-     .redis = REFUSED(HAS_NO_MODULES)},
+     LIKE_MODULE_LOAD},
     {.name = WITH_DEFAULTS("module|unload"),
      .arity = 3,
      .flags = ROW_ADMIN | ROW_NOSCRIPT,
@@ -55,21 +53,13 @@ static const struct command_row rows[] = {
      .syntax = "name",
      .redis = REFUSED(HAS_NO_MODULES)},
     {.name = WITH_DEFAULTS("replicaof"),
-     .arity = 3,
-     .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_STALE,
      .since = "5.0.0",
-     .complexity = "O(1)",
      .summary = "Not supported: the servers elect their leader",
-     .syntax = "host port:integer",
-     .redis = REFUSED(HAS_NO_MASTER)},
+     LIKE_SLAVEOF},
     {.name = WITH_DEFAULTS("slaveof"),
-     .arity = 3,
-     .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_STALE,
      .since = "1.0.0",
-     .complexity = "O(1)",
      .summary = "Not supported: the servers elect their leader",
-     .syntax = "host port:integer",
-     .redis = REFUSED(HAS_NO_MASTER)},
+     LIKE_SLAVEOF},
 };
 
 const struct command_rows redis_refused_rows = COMMAND_ROWS(rows);

@@ -168,6 +168,13 @@ static void execute_kv_evict(struct store *store, struct reader *arguments, stru
 
 /* ---- rows ---- */
 
+#define LIKE_FLUSHDB                                                                               \
+    .arity = -1, .flags = ROW_WRITES, .group = "server", .complexity = "O(N), N keys",             \
+    .syntax = "[ASYNC | SYNC]", .categories = "keyspace dangerous", .render = render_ok
+#define LIKE_SORT                                                                                  \
+    .arity = -2, .elements.are_returned = true, .group = "generic", .complexity = "O(n log n)",    \
+    .categories = "set sortedset list dangerous", .execute = ON_SERVER(features_sort)
+
 static const struct command_row rows[] = {
     {.name = "dbsize",
      .arity = 1,
@@ -181,27 +188,15 @@ static const struct command_row rows[] = {
      .operation = OPERATION_COUNT,
      .render = render_count},
     {.name = "flushall",
-     .arity = -1,
-     .flags = ROW_WRITES,
-     .group = "server",
      .since = "1.0.0",
-     .complexity = "O(N), N keys",
      .summary = "Deletes all keys of all databases",
-     .syntax = "[ASYNC | SYNC]",
-     .categories = "keyspace dangerous",
      .translate = translate_flushall,
-     .render = render_ok},
+     LIKE_FLUSHDB},
     {.name = "flushdb",
-     .arity = -1,
-     .flags = ROW_WRITES,
-     .group = "server",
      .since = "1.0.0",
-     .complexity = "O(N), N keys",
      .summary = "Deletes all keys of the selected database",
-     .syntax = "[ASYNC | SYNC]",
-     .categories = "keyspace dangerous",
      .translate = translate_flushdb,
-     .render = render_ok},
+     LIKE_FLUSHDB},
     {.name = "kv.changes",
      .number = 210,
      .arity = 1,
@@ -257,34 +252,24 @@ static const struct command_row rows[] = {
     {.name = "sort",
      .number = SORT_NUMBER,
      .newer = {.number = 211},
-     .arity = -2,
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_MOVABLE_KEYS | ROW_STORES,
      .key_uses = {"RO access", "OW update"},
-     .elements.are_returned = true,
      .traits = IS_COSTLY,
-     .group = "generic",
      .since = "1.0.0",
-     .complexity = "O(n log n)",
      .summary = "Returns or stores the elements of a list, set or sorted set in order",
      .syntax = "key [BY pattern:keys] [LIMIT {offset count}] [GET pattern:keys]... [ASC | DESC] "
                "[ALPHA:sorting] [STORE destination]",
      .event = "sortstore",
-     .categories = "set sortedset list dangerous",
-     .execute = ON_SERVER(features_sort)},
+     LIKE_SORT},
     {.name = "sort_ro",
      .number = SORT_RO_NUMBER,
      .newer = {.number = 212},
-     .arity = -2,
      .flags = ROW_READS | ROW_MOVABLE_KEYS,
-     .elements.are_returned = true,
-     .group = "generic",
      .since = "7.0.0",
-     .complexity = "O(n log n)",
      .summary = "Returns the elements of a list, set or sorted set in order",
      .syntax = "key [BY pattern:keys] [LIMIT {offset count}] [GET pattern:keys]... [ASC | DESC] "
                "[ALPHA:sorting]",
-     .categories = "set sortedset list dangerous",
-     .execute = ON_SERVER(features_sort)},
+     LIKE_SORT},
     {.name = "swapdb",
      .number = SWAPDB_NUMBER,
      .arity = 3,

@@ -445,6 +445,9 @@ static void execute_kv_swap(struct store *store, struct reader *arguments, struc
 /* ---- rows ---- */
 
 #define ROW_DEFAULTS .group = "string"
+#define LIKE_SETEX                                                                                 \
+    .arity = 4, .flags = ROW_WRITES | ROW_DENYOOM, .key_uses = {"OW update"}, .value_at = 3,       \
+    .complexity = "O(1)", .translate = translate_setex, .render = render_ok
 
 static const struct command_row rows[] = {
     {.name = WITH_DEFAULTS("get"),
@@ -545,16 +548,10 @@ static const struct command_row rows[] = {
      .translate = translate_msetnx,
      .render = render_msetnx},
     {.name = WITH_DEFAULTS("psetex"),
-     .arity = 4,
-     .flags = ROW_WRITES | ROW_DENYOOM,
-     .key_uses = {"OW update"},
-     .value_at = 3,
      .since = "2.6.0",
-     .complexity = "O(1)",
      .summary = "Sets a key with a time to live in milliseconds",
      .syntax = "key milliseconds value",
-     .translate = translate_setex,
-     .render = render_ok},
+     LIKE_SETEX},
     {.name = WITH_DEFAULTS("set"),
      .number = 102,
      .newer = {.number = 104, .level = LEVEL_LARGE_STRINGS},
@@ -572,17 +569,11 @@ static const struct command_row rows[] = {
      .translate = translate_set,
      .render = render_set},
     {.name = WITH_DEFAULTS("setex"),
-     .arity = 4,
-     .flags = ROW_WRITES | ROW_DENYOOM,
-     .key_uses = {"OW update"},
-     .value_at = 3,
      .since = "2.0.0",
-     .complexity = "O(1)",
      .summary = "Sets a key with a time to live in seconds",
      .syntax = "key seconds value",
-     .translate = translate_setex,
      .times = TIME_SECONDS,
-     .render = render_ok},
+     LIKE_SETEX},
     {.name = WITH_DEFAULTS("setnx"),
      .arity = 3,
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_FAST,

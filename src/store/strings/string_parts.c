@@ -209,6 +209,9 @@ static void render_strlen(struct rendering *rendering)
 /* ---- rows ---- */
 
 #define ROW_DEFAULTS .group = "string"
+#define LIKE_SUBSTR                                                                                \
+    .arity = 4, .flags = ROW_READS, .complexity = "O(N), N bytes of the range",                    \
+    .syntax = "key start end", .translate = translate_getrange, .render = render_bytes
 
 static const struct command_row rows[] = {
     {.name = WITH_DEFAULTS("append"),
@@ -223,14 +226,9 @@ static const struct command_row rows[] = {
      .translate = translate_append,
      .render = render_count},
     {.name = WITH_DEFAULTS("getrange"),
-     .arity = 4,
-     .flags = ROW_READS,
      .since = "2.4.0",
-     .complexity = "O(N), N bytes of the range",
      .summary = "Returns a byte range of a value",
-     .syntax = "key start end",
-     .translate = translate_getrange,
-     .render = render_bytes},
+     LIKE_SUBSTR},
     {.name = WITH_DEFAULTS("setrange"),
      .arity = 4,
      .flags = ROW_WRITES | ROW_DENYOOM,
@@ -254,14 +252,9 @@ static const struct command_row rows[] = {
      .operation = OPERATION_STAT,
      .render = render_strlen},
     {.name = WITH_DEFAULTS("substr"),
-     .arity = 4,
-     .flags = ROW_READS,
      .since = "1.0.0",
-     .complexity = "O(N), N bytes of the range",
      .summary = "Returns a byte range of a value",
-     .syntax = "key start end",
-     .translate = translate_getrange,
-     .render = render_bytes},
+     LIKE_SUBSTR},
 };
 
 const struct command_rows string_part_rows = COMMAND_ROWS(rows);

@@ -300,31 +300,29 @@ static void execute_bitfield(struct store *store, struct reader *arguments, stru
 
 /* ---- rows ---- */
 
+#define LIKE_BITFIELD                                                                              \
+    .arity = -2, .group = "bitmap", .complexity = "O(1) for each operation",                       \
+    .execute = ON_SERVER(execute_bitfield)
+
 static const struct command_row rows[] = {
     {.name = "bitfield",
      .number = 2101,
      .newer = {.number = 2103},
-     .arity = -2,
      .flags = ROW_WRITES | ROW_DENYOOM,
      .verbatim = {.emit = ON_SERVER(verbatim_call), .number_max = 2103},
-     .group = "bitmap",
      .since = "3.2.0",
-     .complexity = "O(1) for each operation",
      .summary = "Reads and changes integers of any width in a value",
      .syntax = "key [{GET {encoding offset} | {[OVERFLOW {WRAP | SAT | FAIL}] "
                "{SET {encoding offset value:integer} | INCRBY {encoding offset increment}}}}...]",
      .event = "setbit",
-     .execute = ON_SERVER(execute_bitfield)},
+     LIKE_BITFIELD},
     {.name = "bitfield_ro",
      .number = 2102,
-     .arity = -2,
      .flags = ROW_READS | ROW_FAST,
-     .group = "bitmap",
      .since = "6.2.0",
-     .complexity = "O(1) for each operation",
      .summary = "Returns integers of any width from a value",
      .syntax = "key [GET {encoding offset}]...",
-     .execute = ON_SERVER(execute_bitfield)},
+     LIKE_BITFIELD},
 };
 
 const struct command_rows bitfield_rows = COMMAND_ROWS(rows);

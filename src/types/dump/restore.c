@@ -386,6 +386,9 @@ static void execute_object_refcount(struct store *store, struct reader *argument
 /* ---- rows ---- */
 
 #define ROW_DEFAULTS .group = "generic"
+#define LIKE_OBJECT_FREQ                                                                           \
+    .arity = 3, .flags = ROW_READS, .key_uses = {"RO"}, .complexity = "O(1)", .syntax = "key",     \
+    .execute = ON_SERVER(execute_object_use)
 
 static const struct command_row rows[] = {
     {.name = WITH_DEFAULTS("dump"),
@@ -423,27 +426,17 @@ static const struct command_row rows[] = {
      .execute = ON_SERVER(execute_object_encoding)},
     {.name = WITH_DEFAULTS("object|freq"),
      .number = 2604,
-     .arity = 3,
-     .flags = ROW_READS,
-     .key_uses = {"RO"},
      .since = "4.0.0",
-     .complexity = "O(1)",
      .summary = "Returns a key's logarithmic access counter under an LFU policy",
-     .syntax = "key",
-     .execute = ON_SERVER(execute_object_use),
-     .variant = USE_FREQUENCY},
+     .variant = USE_FREQUENCY,
+     LIKE_OBJECT_FREQ},
     {.name = WITH_DEFAULTS("object|idletime"),
      .number = 2605,
      .newer = {.number = 2620, .level = LEVEL_IDLE_TIME},
-     .arity = 3,
-     .flags = ROW_READS,
-     .key_uses = {"RO"},
      .since = "2.2.3",
-     .complexity = "O(1)",
      .summary = "Returns a key's idle time in a cache, in seconds",
-     .syntax = "key",
-     .execute = ON_SERVER(execute_object_use),
-     .variant = USE_IDLE_TIME},
+     .variant = USE_IDLE_TIME,
+     LIKE_OBJECT_FREQ},
     {.name = WITH_DEFAULTS("object|refcount"),
      .number = 2606,
      .arity = 3,

@@ -257,6 +257,11 @@ static void execute_hrandfield(struct store *store, struct reader *arguments, st
 #define LIKE_HGETALL                                                                               \
     .arity = 2, .flags = ROW_READS, .complexity = "O(n)", .syntax = "key",                         \
     .execute = ON_SERVER(execute_all)
+#define LIKE_HSET                                                                                  \
+    .arity = -4, .flags = ROW_WRITES | ROW_DENYOOM | ROW_FAST, .key_uses = {"RW update"},          \
+    .elements = {.first = 3, .layout = ELEMENTS_IN_PAIRS},                                         \
+    .verbatim.emit = ON_SERVER(verbatim_call), .complexity = "O(log n) for each field",            \
+    .syntax = "key {field value}...", .execute = ON_SERVER(execute_hset)
 
 static const struct command_row rows[] = {
     {.name = WITH_DEFAULTS("hdel"),
@@ -342,18 +347,11 @@ static const struct command_row rows[] = {
      .execute = ON_SERVER(execute_hmget)},
     {.name = WITH_DEFAULTS("hmset"),
      .number = 310,
-     .arity = -4,
-     .flags = ROW_WRITES | ROW_DENYOOM | ROW_FAST,
-     .key_uses = {"RW update"},
-     .elements = {.first = 3, .layout = ELEMENTS_IN_PAIRS},
-     .verbatim.emit = ON_SERVER(verbatim_call),
      .since = "2.0.0",
-     .complexity = "O(log n) for each field",
      .summary = "Sets fields, as HSET does, and returns OK",
-     .syntax = "key {field value}...",
      .event = "hset",
-     .execute = ON_SERVER(execute_hset),
-     .variant = RETURNS_OK},
+     .variant = RETURNS_OK,
+     LIKE_HSET},
     {.name = WITH_DEFAULTS("hrandfield"),
      .number = 311,
      .arity = -2,
@@ -365,16 +363,9 @@ static const struct command_row rows[] = {
      .execute = ON_SERVER(execute_hrandfield)},
     {.name = WITH_DEFAULTS("hset"),
      .number = 312,
-     .arity = -4,
-     .flags = ROW_WRITES | ROW_DENYOOM | ROW_FAST,
-     .key_uses = {"RW update"},
-     .elements = {.first = 3, .layout = ELEMENTS_IN_PAIRS},
-     .verbatim.emit = ON_SERVER(verbatim_call),
      .since = "2.0.0",
-     .complexity = "O(log n) for each field",
      .summary = "Sets fields, and returns how many are new",
-     .syntax = "key {field value}...",
-     .execute = ON_SERVER(execute_hset)},
+     LIKE_HSET},
     {.name = WITH_DEFAULTS("hsetnx"),
      .number = 313,
      .arity = 4,

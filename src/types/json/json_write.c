@@ -284,6 +284,14 @@ static bool has_path_of_names(struct reader arguments)
 }
 
 #define ROW_DEFAULTS .group = "json"
+#define LIKE_DEL                                                                                   \
+    .arity = -2, .flags = ROW_WRITES, .complexity = "O(n)", .syntax = "key [path]",                \
+    .traits = IS_REMOVAL, .key_uses = {"RW access delete"},                                        \
+    .names_removal = ON_SERVER(has_path_of_names), .execute = ON_SERVER(execute_del)
+#define LIKE_SET                                                                                   \
+    .arity = -4, .flags = ROW_WRITES | ROW_DENYOOM,                                                \
+    .elements = {.first = 3, .layout = ELEMENTS_IN_TRIPLES}, .complexity = "O(n)",                 \
+    .execute = ON_SERVER(execute_set)
 
 static const struct command_row rows[] = {
     {.name = WITH_DEFAULTS("json.clear"),
@@ -302,42 +310,24 @@ static const struct command_row rows[] = {
     {.name = WITH_DEFAULTS("json.del"),
      .number = 4202,
      .newer = EXACT_JSON(4208),
-     .arity = -2,
-     .flags = ROW_WRITES,
      .since = "1.0.0",
-     .complexity = "O(n)",
      .summary = "Deletes values",
-     .syntax = "key [path]",
-     .traits = IS_REMOVAL,
-     .key_uses = {"RW access delete"},
-     .names_removal = ON_SERVER(has_path_of_names),
-     .execute = ON_SERVER(execute_del)},
+     LIKE_DEL},
     {.name = WITH_DEFAULTS("json.forget"),
      .number = 4203,
      .newer = EXACT_JSON(4209),
-     .arity = -2,
-     .flags = ROW_WRITES,
      .event = "json.del",
      .since = "1.0.0",
-     .complexity = "O(n)",
      .summary = "The same as JSON.DEL",
-     .syntax = "key [path]",
-     .traits = IS_REMOVAL,
-     .key_uses = {"RW access delete"},
-     .names_removal = ON_SERVER(has_path_of_names),
-     .execute = ON_SERVER(execute_del)},
+     LIKE_DEL},
     {.name = WITH_DEFAULTS("json.merge"),
      .number = 4204,
      .newer = EXACT_JSON(4210),
-     .arity = -4,
-     .flags = ROW_WRITES | ROW_DENYOOM,
-     .elements = {.first = 3, .layout = ELEMENTS_IN_TRIPLES},
      .variant = 1,
      .since = "2.6.0",
-     .complexity = "O(n)",
      .summary = "Applies a JSON Merge Patch to values",
      .syntax = "key path json",
-     .execute = ON_SERVER(execute_set)},
+     LIKE_SET},
     {.name = WITH_DEFAULTS("json.mset"),
      .number = 4205,
      .newer = EXACT_JSON(4211),
@@ -353,14 +343,10 @@ static const struct command_row rows[] = {
     {.name = WITH_DEFAULTS("json.set"),
      .number = 4206,
      .newer = EXACT_JSON(4212),
-     .arity = -4,
-     .flags = ROW_WRITES | ROW_DENYOOM,
-     .elements = {.first = 3, .layout = ELEMENTS_IN_TRIPLES},
      .since = "1.0.0",
-     .complexity = "O(n)",
      .summary = "Sets values, or creates a document",
      .syntax = "key path json [NX | XX] [FPHA {FP16 | BF16 | FP32 | FP64}]",
-     .execute = ON_SERVER(execute_set)},
+     LIKE_SET},
 };
 
 const struct command_rows json_write_rows = COMMAND_ROWS(rows);

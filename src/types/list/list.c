@@ -188,6 +188,11 @@ static bool lrem_has_plain_count(struct reader arguments)
     .elements.first = 2, .verbatim.emit = ON_SERVER(verbatim_call), .traits = APPENDS_ARGUMENTS,   \
     .complexity = "O(log n) for each element", .syntax = "key element...",                         \
     .execute = ON_SERVER(execute_push)
+#define LIKE_LPOP                                                                                  \
+    .arity = -2, .flags = ROW_WRITES | ROW_FAST, .key_uses = {"RW access delete"},                 \
+    .elements.are_returned = true, .verbatim.emit = ON_SERVER(verbatim_call),                      \
+    .complexity = "O(m) for m elements", .syntax = "key [count]",                                  \
+    .execute = ON_SERVER(execute_list_pop)
 
 static const struct command_row rows[] = {
     {.name = WITH_DEFAULTS("lindex"),
@@ -252,17 +257,10 @@ static const struct command_row rows[] = {
      .execute = ON_SERVER(execute_lmpop)},
     {.name = WITH_DEFAULTS("lpop"),
      .number = 606,
-     .arity = -2,
-     .flags = ROW_WRITES | ROW_FAST,
-     .key_uses = {"RW access delete"},
-     .elements.are_returned = true,
-     .verbatim.emit = ON_SERVER(verbatim_call),
      .since = "1.0.0",
-     .complexity = "O(m) for m elements",
      .summary = "Removes and returns the first elements",
-     .syntax = "key [count]",
-     .execute = ON_SERVER(execute_list_pop),
-     .variant = LEFT},
+     .variant = LEFT,
+     LIKE_LPOP},
     {.name = WITH_DEFAULTS("lpos"),
      .number = 607,
      .arity = -3,
@@ -333,17 +331,10 @@ static const struct command_row rows[] = {
      .execute = ON_SERVER(execute_ltrim)},
     {.name = WITH_DEFAULTS("rpop"),
      .number = 614,
-     .arity = -2,
-     .flags = ROW_WRITES | ROW_FAST,
-     .key_uses = {"RW access delete"},
-     .elements.are_returned = true,
-     .verbatim.emit = ON_SERVER(verbatim_call),
      .since = "1.0.0",
-     .complexity = "O(m) for m elements",
      .summary = "Removes and returns the last elements",
-     .syntax = "key [count]",
-     .execute = ON_SERVER(execute_list_pop),
-     .variant = RIGHT},
+     .variant = RIGHT,
+     LIKE_LPOP},
     {.name = WITH_DEFAULTS("rpoplpush"),
      .number = 615,
      .arity = 3,

@@ -170,6 +170,19 @@ static void emit_brpop(struct emitter *out, const struct executed_write *write)
     emit_pop(out, write, "RPOP");
 }
 
+#define LIKE_BLPOP                                                                                 \
+    .arity = -3, .flags = ROW_WRITES | ROW_NOSCRIPT | ROW_BLOCKING,                                \
+    .keys = {.first = 1, .last = -2, .step = 1}, .waits_for = TYPE_LIST,                           \
+    .key_uses = {"RW access delete"}, .elements.are_returned = true, .group = "list",              \
+    .complexity = "O(k) for k keys", .syntax = "key... timeout:double",                            \
+    .execute = ON_SERVER(execute_bpop)
+#define LIKE_BZPOPMAX                                                                              \
+    .arity = -3, .flags = ROW_WRITES | ROW_NOSCRIPT | ROW_BLOCKING | ROW_FAST,                     \
+    .keys = {.first = 1, .last = -2, .step = 1}, .waits_for = TYPE_SORTED_SET,                     \
+    .key_uses = {"RW access delete"}, .group = "sorted-set",                                       \
+    .complexity = "O(k + log n) for k keys", .syntax = "key... timeout:double",                    \
+    .execute = ON_SERVER(execute_bzpop)
+
 static const struct command_row rows[] = {
     {.name = "blmove",
      .number = 901,
@@ -203,40 +216,22 @@ static const struct command_row rows[] = {
      .execute = ON_SERVER(execute_blmpop)},
     {.name = "blpop",
      .number = 903,
-     .arity = -3,
-     .flags = ROW_WRITES | ROW_NOSCRIPT | ROW_BLOCKING,
-     .keys = {.first = 1, .last = -2, .step = 1},
-     .waits_for = TYPE_LIST,
-     .key_uses = {"RW access delete"},
-     .elements.are_returned = true,
      .verbatim.emit = ON_SERVER(emit_blpop),
-     .group = "list",
      .since = "2.0.0",
-     .complexity = "O(k) for k keys",
      .summary =
          "Removes the first element of the first non-empty list, blocking while all are empty",
-     .syntax = "key... timeout:double",
      .event = "lpop",
-     .execute = ON_SERVER(execute_bpop),
-     .variant = LEFT},
+     .variant = LEFT,
+     LIKE_BLPOP},
     {.name = "brpop",
      .number = 904,
-     .arity = -3,
-     .flags = ROW_WRITES | ROW_NOSCRIPT | ROW_BLOCKING,
-     .keys = {.first = 1, .last = -2, .step = 1},
-     .waits_for = TYPE_LIST,
-     .key_uses = {"RW access delete"},
-     .elements.are_returned = true,
      .verbatim.emit = ON_SERVER(emit_brpop),
-     .group = "list",
      .since = "2.0.0",
-     .complexity = "O(k) for k keys",
      .summary =
          "Removes the last element of the first non-empty list, blocking while all are empty",
-     .syntax = "key... timeout:double",
      .event = "rpop",
-     .execute = ON_SERVER(execute_bpop),
-     .variant = RIGHT},
+     .variant = RIGHT,
+     LIKE_BLPOP},
     {.name = "brpoplpush",
      .number = 905,
      .arity = 4,
@@ -268,34 +263,18 @@ static const struct command_row rows[] = {
      .execute = ON_SERVER(execute_bzmpop)},
     {.name = "bzpopmax",
      .number = 907,
-     .arity = -3,
-     .flags = ROW_WRITES | ROW_NOSCRIPT | ROW_BLOCKING | ROW_FAST,
-     .keys = {.first = 1, .last = -2, .step = 1},
-     .waits_for = TYPE_SORTED_SET,
-     .key_uses = {"RW access delete"},
-     .group = "sorted-set",
      .since = "5.0.0",
-     .complexity = "O(k + log n) for k keys",
      .summary = "Removes the member with the highest score, blocking while all sets are empty",
-     .syntax = "key... timeout:double",
      .event = "zpopmax",
-     .execute = ON_SERVER(execute_bzpop),
-     .variant = POP_MAX},
+     .variant = POP_MAX,
+     LIKE_BZPOPMAX},
     {.name = "bzpopmin",
      .number = 908,
-     .arity = -3,
-     .flags = ROW_WRITES | ROW_NOSCRIPT | ROW_BLOCKING | ROW_FAST,
-     .keys = {.first = 1, .last = -2, .step = 1},
-     .waits_for = TYPE_SORTED_SET,
-     .key_uses = {"RW access delete"},
-     .group = "sorted-set",
      .since = "5.0.0",
-     .complexity = "O(k + log n) for k keys",
      .summary = "Removes the member with the lowest score, blocking while all sets are empty",
-     .syntax = "key... timeout:double",
      .event = "zpopmin",
-     .execute = ON_SERVER(execute_bzpop),
-     .variant = POP_MIN},
+     .variant = POP_MIN,
+     LIKE_BZPOPMAX},
 };
 
 const struct command_rows blocking_rows = COMMAND_ROWS(rows);

@@ -344,6 +344,14 @@ static bool members_have_plain_scores(struct reader arguments)
 }
 
 #define ROW_DEFAULTS .group = "sorted-set"
+#define LIKE_ZPOPMAX                                                                               \
+    .arity = -2, .flags = ROW_WRITES | ROW_FAST, .traits = REMOVES_SCATTERED,                      \
+    .key_uses = {"RW access delete"}, .verbatim.emit = ON_SERVER(verbatim_call),                   \
+    .complexity = "O(m log n) for m removed members", .syntax = "key [count]",                     \
+    .execute = ON_SERVER(execute_pop)
+#define LIKE_ZRANK                                                                                 \
+    .arity = -3, .flags = ROW_READS | ROW_FAST, .complexity = "O(log n)",                          \
+    .syntax = "key member [WITHSCORE]", .execute = ON_SERVER(execute_rank)
 
 static const struct command_row rows[] = {
     {.name = WITH_DEFAULTS("zadd"),
@@ -403,30 +411,16 @@ static const struct command_row rows[] = {
      .execute = ON_SERVER(execute_zmscore)},
     {.name = WITH_DEFAULTS("zpopmax"),
      .number = 506,
-     .arity = -2,
-     .flags = ROW_WRITES | ROW_FAST,
-     .traits = REMOVES_SCATTERED,
-     .key_uses = {"RW access delete"},
-     .verbatim.emit = ON_SERVER(verbatim_call),
      .since = "5.0.0",
-     .complexity = "O(m log n) for m removed members",
      .summary = "Removes the members with the highest scores, and returns them",
-     .syntax = "key [count]",
-     .execute = ON_SERVER(execute_pop),
-     .variant = FROM_HIGHEST},
+     .variant = FROM_HIGHEST,
+     LIKE_ZPOPMAX},
     {.name = WITH_DEFAULTS("zpopmin"),
      .number = 507,
-     .arity = -2,
-     .flags = ROW_WRITES | ROW_FAST,
-     .traits = REMOVES_SCATTERED,
-     .key_uses = {"RW access delete"},
-     .verbatim.emit = ON_SERVER(verbatim_call),
      .since = "5.0.0",
-     .complexity = "O(m log n) for m removed members",
      .summary = "Removes the members with the lowest scores, and returns them",
-     .syntax = "key [count]",
-     .execute = ON_SERVER(execute_pop),
-     .variant = FROM_LOWEST},
+     .variant = FROM_LOWEST,
+     LIKE_ZPOPMAX},
     {.name = WITH_DEFAULTS("zrandmember"),
      .number = 508,
      .arity = -2,
@@ -439,14 +433,10 @@ static const struct command_row rows[] = {
     {.name = WITH_DEFAULTS("zrank"),
      .number = 509,
      .newer = {.number = 513},
-     .arity = -3,
-     .flags = ROW_READS | ROW_FAST,
      .since = "2.0.0",
-     .complexity = "O(log n)",
      .summary = "Returns the rank of a member, counted from the lowest score",
-     .syntax = "key member [WITHSCORE]",
-     .execute = ON_SERVER(execute_rank),
-     .variant = FROM_LOWEST},
+     .variant = FROM_LOWEST,
+     LIKE_ZRANK},
     {.name = WITH_DEFAULTS("zrem"),
      .number = 510,
      .arity = -3,
@@ -462,14 +452,10 @@ static const struct command_row rows[] = {
     {.name = WITH_DEFAULTS("zrevrank"),
      .number = 511,
      .newer = {.number = 514},
-     .arity = -3,
-     .flags = ROW_READS | ROW_FAST,
      .since = "2.0.0",
-     .complexity = "O(log n)",
      .summary = "Returns the rank of a member, counted from the highest score",
-     .syntax = "key member [WITHSCORE]",
-     .execute = ON_SERVER(execute_rank),
-     .variant = FROM_HIGHEST},
+     .variant = FROM_HIGHEST,
+     LIKE_ZRANK},
     {.name = WITH_DEFAULTS("zscore"),
      .number = 512,
      .arity = 3,

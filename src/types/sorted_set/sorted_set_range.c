@@ -366,28 +366,25 @@ static bool range_has_plain_scores(struct reader arguments)
 #define LIKE_ZREMRANGE                                                                             \
     .arity = 4, .flags = ROW_WRITES, .traits = REMOVES_SCATTERED, .key_uses = {"RW delete"},       \
     .complexity = "O(m log n) for m removed members", .execute = ON_SERVER(execute_remove)
+#define LIKE_ZCOUNT                                                                                \
+    .arity = 4, .flags = ROW_READS | ROW_FAST, .complexity = "O(log n)",                           \
+    .execute = ON_SERVER(execute_count)
 
 static const struct command_row rows[] = {
     {.name = WITH_DEFAULTS("zcount"),
      .number = 701,
-     .arity = 4,
-     .flags = ROW_READS | ROW_FAST,
      .since = "2.0.0",
-     .complexity = "O(log n)",
      .summary = "Counts the members in a range of scores",
      .syntax = "key min:double max:double",
-     .execute = ON_SERVER(execute_count),
-     .variant = BY_SCORE},
+     .variant = BY_SCORE,
+     LIKE_ZCOUNT},
     {.name = WITH_DEFAULTS("zlexcount"),
      .number = 702,
-     .arity = 4,
-     .flags = ROW_READS | ROW_FAST,
      .since = "2.8.9",
-     .complexity = "O(log n)",
      .summary = "Counts the members in a lexicographic range",
      .syntax = "key min max",
-     .execute = ON_SERVER(execute_count),
-     .variant = BY_MEMBER},
+     .variant = BY_MEMBER,
+     LIKE_ZCOUNT},
     {.name = WITH_DEFAULTS("zrange"),
      .number = 703,
      .arity = -4,

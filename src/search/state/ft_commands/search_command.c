@@ -178,29 +178,24 @@ static void execute_profile(struct store *store, struct reader *arguments, struc
 }
 
 #define ROW_DEFAULTS .group = "search"
+#define LIKE_EXPLAIN                                                                               \
+    .arity = -3, .flags = ROW_READS, .traits = READS_INDEX | USES_USER | USES_PROTOCOL,            \
+    .complexity = "O(N) for N clauses",                                                            \
+    .syntax = "index:string query [PARAMS count {name value}...] [DIALECT dialect]",               \
+    .execute = ON_SERVER(execute_explain)
 
 static const struct command_row rows[] = {
     {.name = WITH_DEFAULTS("ft.explain"),
      .number = 4701,
-     .arity = -3,
-     .flags = ROW_READS,
-     .traits = READS_INDEX | USES_USER | USES_PROTOCOL,
      .since = "8.0.0",
-     .complexity = "O(N) for N clauses",
      .summary = "Shows how a query is parsed",
-     .syntax = "index:string query [PARAMS count {name value}...] [DIALECT dialect]",
-     .execute = ON_SERVER(execute_explain)},
+     LIKE_EXPLAIN},
     {.name = WITH_DEFAULTS("ft.explaincli"),
      .number = 4702,
-     .arity = -3,
-     .flags = ROW_READS,
-     .traits = READS_INDEX | USES_USER | USES_PROTOCOL,
      .since = "8.0.0",
-     .complexity = "O(N) for N clauses",
      .summary = "Shows how a query is parsed, as an array of lines",
-     .syntax = "index:string query [PARAMS count {name value}...] [DIALECT dialect]",
      .variant = 1,
-     .execute = ON_SERVER(execute_explain)},
+     LIKE_EXPLAIN},
     {.name = WITH_DEFAULTS("ft.profile"),
      .number = 4703,
      .arity = -5,
