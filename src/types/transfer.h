@@ -9,6 +9,7 @@
 #include "store/values/value_kind.h"
 #include "types/repair/repair.h"
 
+struct elements_diff;
 struct emitter;
 struct emitter_key;
 struct load;
@@ -30,7 +31,10 @@ struct load_form {
     /* Optional. Checks a call before it changes anything, including whether the value fits the
      * limits. Returns false after it has put an error or set the status. */
     bool (*prepare)(struct store *store, struct load *load, struct reply *reply);
-    /* Adds the valid elements. Returns false after it has put an error. */
+    /* Reads the strings of one element, and adds it to a collection. */
+    void (*add)(struct store *store, struct collection *collection, struct reader *strings);
+    /* For a form without `add`. Adds the valid elements. Returns false after it has put an error.
+     */
     bool (*load)(struct store *store, struct load *load);
 };
 
@@ -61,6 +65,11 @@ struct value_transfer {
      * `after`. If it returns false, they are dropped, and the replica gets a RESTORE. */
     bool (*emit_diff)(struct emitter *out, struct emitter_key key, const struct item *before,
                       const struct item *after);
+    /* For compare_members. Emits the element diff->after, which is new or has changed. */
+    void (*emit_added)(struct emitter *out, struct emitter_key key,
+                       const struct elements_diff *diff);
+    void (*emit_removed)(struct emitter *out, struct emitter_key key,
+                         const struct collection *after, const struct element *element);
 
     /* ---- undo. NULL: a value is restored only as a whole. ---- */
     const struct value_repair *repair;

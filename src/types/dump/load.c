@@ -153,8 +153,12 @@ static bool parse(struct store *store, struct reader *arguments, struct load *re
 
 /* ---- adding the elements ---- */
 
-bool load_collection(struct store *store, struct load *load, load_element_function *add)
+/* Creates or extends the value. Returns false after it has put an error. */
+static bool add_elements(struct store *store, struct load *load)
 {
+    if (load->form->add == NULL) {
+        return load->form->load(store, load);
+    }
     struct collection collection = collection_new(load->type);
     collection.key = load->key;
     if (load->mode == LOAD_MORE && !open_collection(store, load->key, load->type, &collection)) {
@@ -162,7 +166,7 @@ bool load_collection(struct store *store, struct load *load, load_element_functi
     }
     for (size_t i = 0; load->elements.left > 0; i++) {
         collection_prefetch_ahead(&collection, load->elements, load->form->width, i);
-        add(store, &collection, &load->elements);
+        load->form->add(store, &collection, &load->elements);
     }
     /* A key that exists keeps its expiry. */
     collection_create(&store->map, &collection, load->mode == LOAD_MORE ? 0 : load->expires_ms);
@@ -180,7 +184,7 @@ static bool extend(struct store *store, struct load *load)
     }
     event_begin(&store->map, "restore", "del", EVENT_GENERIC);
     event_silence(&store->map);
-    return load->form->load(store, load);
+    return add_elements(store, load);
 }
 
 /* See load_use. */
@@ -220,7 +224,7 @@ static void run(struct store *store, struct load *load)
     }
     event_begin(map, "restore", "del", EVENT_GENERIC);
     if (!is_past) {
-        CHECK(load->form->load(store, load));
+        CHECK(add_elements(store, load));
         if (replaces) {
             event_overwritten(map, load->key, old_type, load->type);
         }

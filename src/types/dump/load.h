@@ -66,13 +66,6 @@ struct load {
     struct buf prepared; /* by the form's function `prepare`, for its function `load` */
 };
 
-/* Reads the strings of one element, and adds it. */
-typedef void load_element_function(struct store *store, struct collection *collection,
-                                   struct reader *strings);
-
-/* Creates or extends a collection, as the function `load` of a struct load_form. */
-bool load_collection(struct store *store, struct load *load, load_element_function *add);
-
 /* ---- load_arguments.c: the arguments of such calls, from a serialised value ---- */
 
 /* Whether the elements of this kind of value may be large. */

@@ -308,17 +308,18 @@ struct collection compared_collection(const struct item *item, enum value_type t
     return item == NULL ? collection_new(type) : collection_of_item(item, 0);
 }
 
-void compare_members(struct emitter *out, struct emitter_key key, const struct item *before,
-                     const struct item *after, const struct member_effects *effects)
+bool compare_members(struct emitter *out, struct emitter_key key, const struct item *before,
+                     const struct item *after)
 {
     const struct collection new = collection_of_item(after, 0);
     const struct collection old = compared_collection(before, new.type);
     struct elements_diff diff;
+    const struct value_transfer *transfer = value_transfer(after->type);
     bool has_removals = false;
     elements_diff_begin(&diff, &old.elements, &new.elements);
     while (!out->state.is_lost && elements_diff_next(&diff)) {
         if (diff.after.has_element) {
-            effects->add(out, key, &diff);
+            transfer->emit_added(out, key, &diff);
         } else {
             has_removals = true;
         }
@@ -326,7 +327,8 @@ void compare_members(struct emitter *out, struct emitter_key key, const struct i
     elements_diff_begin(&diff, &old.elements, &new.elements);
     while (has_removals && !out->state.is_lost && elements_diff_next(&diff)) {
         if (!diff.after.has_element) {
-            effects->remove(out, key, &new, &diff.before.element);
+            transfer->emit_removed(out, key, &new, &diff.before.element);
         }
     }
+    return true;
 }

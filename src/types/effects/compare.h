@@ -30,17 +30,11 @@ void emit_expiry(struct emitter *out, struct emitter_key key, const struct item 
 /* Returns the collection of an item, or an empty one for NULL. */
 struct collection compared_collection(const struct item *item, enum value_type type);
 
-struct member_effects {
-    /* Emits the element diff->after, which is new or has changed. */
-    void (*add)(struct emitter *out, struct emitter_key key, const struct elements_diff *diff);
-    void (*remove)(struct emitter *out, struct emitter_key key, const struct collection *after,
-                   const struct element *element);
-};
-
-/* Compares sorted elements. Additions come before removals, or a replica could delete a temporarily
- * empty key and lose its expiry. */
-void compare_members(struct emitter *out, struct emitter_key key, const struct item *before,
-                     const struct item *after, const struct member_effects *effects);
+/* Compares sorted elements, with the type's `emit_added` and `emit_removed`, and returns true.
+ * Additions come before removals, or a replica could delete a temporarily empty key and lose its
+ * expiry. */
+bool compare_members(struct emitter *out, struct emitter_key key, const struct item *before,
+                     const struct item *after);
 
 /* Whether two values have the same bytes. */
 bool element_values_equal(struct element_value a, struct element_value b);

@@ -132,11 +132,6 @@ static void add_field(struct store *store, struct collection *hash, struct reade
     (void)hash_put(hash, name, field_argument(store, name, reader_sized(strings)), 0);
 }
 
-static bool hash_load(struct store *store, struct load *load)
-{
-    return load_collection(store, load, add_field);
-}
-
 static bool hash_load_is_valid(size_t place, struct slice string)
 {
     return place != 2 || (string.size == sizeof(uint64_t) && get_u64(string.data) <= INT64_MAX);
@@ -151,11 +146,6 @@ static void add_expiring_field(struct store *store, struct collection *hash, str
     if (expires_ms == 0 || expires_ms > map_expiry_time(&store->map)) {
         (void)hash_put(hash, name, field_argument(store, name, value), expires_ms);
     }
-}
-
-static bool hash_load_expiring(struct store *store, struct load *load)
-{
-    return load_collection(store, load, add_expiring_field);
 }
 
 /* ---- replicas ---- */
@@ -186,14 +176,6 @@ static void emit_removed(struct emitter *out, struct emitter_key key, const stru
 {
     emitter_variadic(out, "HDEL", key);
     emitter_bytes(out, element->key);
-}
-
-static bool hash_emit_diff(struct emitter *out, struct emitter_key key, const struct item *before,
-                           const struct item *after)
-{
-    static const struct member_effects effects = {.add = emit_added, .remove = emit_removed};
-    compare_members(out, key, before, after, &effects);
-    return true;
 }
 
 /* ---- undo ---- */
@@ -257,13 +239,15 @@ static const struct value_transfer transfer = {
     .rdb_type = ON_SERVER(hash_rdb_type),
     .dump = ON_SERVER(hash_dump),
     .encoding = ON_SERVER(hash_encoding),
-    .forms = {{.word = "hash", .width = 2, .large = 1 << 1, .load = ON_SERVER(hash_load)},
+    .forms = {{.word = "hash", .width = 2, .large = 1 << 1, .add = ON_SERVER(add_field)},
               {.word = "expiring-hash",
                .width = 3,
                .large = 1 << 1,
                .is_valid = ON_SERVER(hash_load_is_valid),
-               .load = ON_SERVER(hash_load_expiring)}},
-    .emit_diff = ON_SERVER(hash_emit_diff),
+               .add = ON_SERVER(add_expiring_field)}},
+    .emit_diff = ON_SERVER(compare_members),
+    .emit_added = ON_SERVER(emit_added),
+    .emit_removed = ON_SERVER(emit_removed),
     .repair = SERVER_OBJECT(hash_repair),
 };
 

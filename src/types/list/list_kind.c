@@ -80,11 +80,6 @@ static void add_elements(struct store *store, struct collection *list, struct re
     push_arguments(store, list, RIGHT, strings);
 }
 
-static bool list_load(struct store *store, struct load *load)
-{
-    return load_collection(store, load, add_elements);
-}
-
 /* ---- replicas ---- */
 
 /* Moves to the next position at which both lists have an element, and these differ. */
@@ -524,7 +519,7 @@ static const struct value_transfer transfer = {
     .rdb_type = ON_SERVER(list_rdb_type),
     .dump = ON_SERVER(list_dump),
     .encoding = ON_SERVER(list_encoding),
-    .forms = {{.word = "list", .width = 1, .large = 1, .load = ON_SERVER(list_load)}},
+    .forms = {{.word = "list", .width = 1, .large = 1, .add = ON_SERVER(add_elements)}},
     .emit_diff = ON_SERVER(list_emit_diff),
     .repair = SERVER_OBJECT(list_repair),
 };

@@ -108,11 +108,6 @@ static void add_member(struct store *, struct collection *set, struct reader *st
     }
 }
 
-static bool set_load(struct store *store, struct load *load)
-{
-    return load_collection(store, load, add_member);
-}
-
 /* ---- replicas ---- */
 
 static void emit_added(struct emitter *out, struct emitter_key key,
@@ -127,14 +122,6 @@ static void emit_removed(struct emitter *out, struct emitter_key key, const stru
 {
     emitter_variadic(out, "SREM", key);
     emitter_bytes(out, element->key);
-}
-
-static bool set_emit_diff(struct emitter *out, struct emitter_key key, const struct item *before,
-                          const struct item *after)
-{
-    static const struct member_effects effects = {.add = emit_added, .remove = emit_removed};
-    compare_members(out, key, before, after, &effects);
-    return true;
 }
 
 /* ---- undo ---- */
@@ -178,8 +165,10 @@ static const struct value_transfer transfer = {
     .rdb_type = ON_SERVER(set_rdb_type),
     .dump = ON_SERVER(set_dump),
     .encoding = ON_SERVER(set_encoding),
-    .forms = {{.word = "set", .width = 1, .load = ON_SERVER(set_load)}},
-    .emit_diff = ON_SERVER(set_emit_diff),
+    .forms = {{.word = "set", .width = 1, .add = ON_SERVER(add_member)}},
+    .emit_diff = ON_SERVER(compare_members),
+    .emit_added = ON_SERVER(emit_added),
+    .emit_removed = ON_SERVER(emit_removed),
     .repair = SERVER_OBJECT(set_repair),
 };
 

@@ -111,11 +111,6 @@ static void add_member(struct store *, struct collection *set, struct reader *st
     }
 }
 
-static bool sorted_set_load(struct store *store, struct load *load)
-{
-    return load_collection(store, load, add_member);
-}
-
 /* ---- replicas ---- */
 
 static void emit_added(struct emitter *out, struct emitter_key key,
@@ -138,14 +133,6 @@ static void emit_removed(struct emitter *out, struct emitter_key key,
         emitter_variadic(out, "ZREM", key);
         emitter_bytes(out, member);
     }
-}
-
-static bool sorted_set_emit_diff(struct emitter *out, struct emitter_key key,
-                                 const struct item *before, const struct item *after)
-{
-    static const struct member_effects effects = {.add = emit_added, .remove = emit_removed};
-    compare_members(out, key, before, after, &effects);
-    return true;
 }
 
 /* ---- undo ---- */
@@ -208,8 +195,10 @@ static const struct value_transfer transfer = {
     .forms = {{.word = "zset",
                .width = 2,
                .is_valid = ON_SERVER(sorted_set_load_is_valid),
-               .load = ON_SERVER(sorted_set_load)}},
-    .emit_diff = ON_SERVER(sorted_set_emit_diff),
+               .add = ON_SERVER(add_member)}},
+    .emit_diff = ON_SERVER(compare_members),
+    .emit_added = ON_SERVER(emit_added),
+    .emit_removed = ON_SERVER(emit_removed),
     .repair = SERVER_OBJECT(sorted_set_repair),
 };
 

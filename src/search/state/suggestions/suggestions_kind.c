@@ -48,12 +48,8 @@ static bool loses_payload(const struct item *before, const struct item *after)
 static bool emit_diff(struct emitter *out, struct emitter_key key, const struct item *before,
                       const struct item *after)
 {
-    static const struct member_effects effects = {.add = emit_add, .remove = emit_remove};
-    if (before != NULL && loses_payload(before, after)) {
-        return false;
-    }
-    compare_members(out, key, before, after, &effects);
-    return true;
+    return (before == NULL || !loses_payload(before, after)) &&
+           compare_members(out, key, before, after);
 }
 
 /* ---- the row ---- */
@@ -75,8 +71,10 @@ static const struct value_transfer transfer = {
     .forms = {{.word = "trietype0",
                .width = 3,
                .is_valid = ON_SERVER(suggestions_load_is_valid),
-               .load = ON_SERVER(suggestions_load)}},
+               .add = ON_SERVER(suggestions_load_one)}},
     .emit_diff = ON_SERVER(emit_diff),
+    .emit_added = ON_SERVER(emit_add),
+    .emit_removed = ON_SERVER(emit_remove),
 };
 
 const struct value_kind suggestions_kind = {

@@ -20,6 +20,7 @@ static inline void note_suggestion_work(struct store *store, uint64_t reads, str
 void suggestions_dump(const struct item *item, uint64_t time_ms, uint8_t rdb_type, struct buf *out);
 bool suggestions_read_module(struct rdb_input *input, unsigned version, struct rdb_sink *sink);
 bool suggestions_load_is_valid(size_t place, struct slice string);
-bool suggestions_load(struct store *store, struct load *load);
+void suggestions_load_one(struct store *store, struct collection *dictionary,
+                          struct reader *strings);
 
 #endif

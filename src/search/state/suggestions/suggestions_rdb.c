@@ -106,8 +106,8 @@ bool suggestions_load_is_valid(size_t place, struct slice string)
                                : place == PLACE_PAYLOAD || suggestion_score_is_valid(string);
 }
 
-static void add_suggestion(struct store *store, struct collection *dictionary,
-                           struct reader *strings)
+void suggestions_load_one(struct store *store, struct collection *dictionary,
+                          struct reader *strings)
 {
     struct suggestion suggestion = {.text = reader_sized(strings)};
     suggestion.score = suggestion_get_score(reader_sized(strings).data);
@@ -115,9 +115,4 @@ static void add_suggestion(struct store *store, struct collection *dictionary,
     uint64_t reads = 0;
     suggestions_put(dictionary, &suggestion, &reads);
     note_suggestion_work(store, reads, slice_of(NULL, 0));
-}
-
-bool suggestions_load(struct store *store, struct load *load)
-{
-    return load_collection(store, load, add_suggestion);
 }
