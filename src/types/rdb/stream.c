@@ -16,19 +16,13 @@
 #include "types/rdb/value.h"
 
 #include "types/rdb/packed.h"
+#include "types/stream/stream.h"
 
-#include <endian.h>
 #include <stdlib.h>
 
 enum {
     ENTRY_DELETED = 1,
     ENTRY_SAME_FIELDS = 2, /* The entry has the fields of the node's first one. */
-    ID_SIZE = 16,
-};
-
-struct id {
-    uint64_t ms;
-    uint64_t sequence;
 };
 
 /* What is known while a stream is read. */
@@ -39,27 +33,14 @@ struct stream_reading {
     struct buf part; /* the one that goes to the sink next */
     uint64_t length;
     uint64_t added;
-    struct id first;
-    struct id last;
+    struct stream_id first;
+    struct stream_id last;
 };
 
-static int compare(struct id a, struct id b)
-{
-    const int order = (a.ms > b.ms) - (a.ms < b.ms);
-    return order != 0 ? order : (a.sequence > b.sequence) - (a.sequence < b.sequence);
-}
-
-static struct id id_that_sorts(const uint8_t bytes[ID_SIZE])
-{
-    uint64_t words[2];
-    memcpy(words, bytes, sizeof words);
-    return (struct id){be64toh(words[0]), be64toh(words[1])};
-}
-
-static struct id read_id(struct rdb_input *input)
+static struct stream_id read_id(struct rdb_input *input)
 {
     const uint64_t ms = rdb_read_length(input);
-    return (struct id){ms, rdb_read_length(input)};
+    return (struct stream_id){ms, rdb_read_length(input)};
 }
 
 static void begin_part(struct stream_reading *reading, enum stream_part kind)
@@ -68,7 +49,7 @@ static void begin_part(struct stream_reading *reading, enum stream_part kind)
     buf_put_u8(&reading->part, (uint8_t)kind);
 }
 
-static void put_id(struct stream_reading *reading, struct id id)
+static void put_id(struct stream_reading *reading, struct stream_id id)
 {
     buf_put_u64(&reading->part, id.ms);
     buf_put_u64(&reading->part, id.sequence);
@@ -110,12 +91,13 @@ static void put_next(struct packed *node, struct buf *out)
 }
 
 /* Reads an entry. `names` stands before the names of the node's first one. */
-static bool read_entry(struct stream_reading *reading, struct id base, const struct packed *names,
-                       int64_t name_count, struct packed *node)
+static bool read_entry(struct stream_reading *reading, struct stream_id base,
+                       const struct packed *names, int64_t name_count, struct packed *node)
 {
     const int64_t flags = next_number(node);
     const int64_t ms = next_number(node);
-    const struct id id = {base.ms + (uint64_t)ms, base.sequence + (uint64_t)next_number(node)};
+    const struct stream_id id = {base.ms + (uint64_t)ms,
+                                 base.sequence + (uint64_t)next_number(node)};
     const bool has_names = (flags & ENTRY_SAME_FIELDS) == 0;
     struct packed same = *names;
     begin_part(reading, STREAM_PART_ENTRY);
@@ -132,7 +114,7 @@ static bool read_entry(struct stream_reading *reading, struct id base, const str
     if ((flags & ENTRY_DELETED) != 0) {
         return true;
     }
-    if (reading->length > 0 ? compare(id, reading->last) <= 0 : id.ms == 0 && id.sequence == 0) {
+    if (reading->length > 0 ? stream_id_compare(id, reading->last) <= 0 : stream_id_is_zero(id)) {
         return fail_node(reading);
     }
     reading->first = reading->length == 0 ? id : reading->first;
@@ -143,7 +125,7 @@ static bool read_entry(struct stream_reading *reading, struct id base, const str
 
 /* A node says how many entries it has, how many of them are deleted, and the names of the fields of
  * the first one. */
-static bool read_node(struct stream_reading *reading, struct id base, struct slice bytes)
+static bool read_node(struct stream_reading *reading, struct stream_id base, struct slice bytes)
 {
     struct packed node;
     struct packed_element name = {0};
@@ -174,15 +156,15 @@ static bool read_nodes(struct stream_reading *reading)
     struct buf room = {0};
     bool goes_on = true;
     for (; count > 0 && goes_on && !input->has_error; count--) {
-        uint8_t base[ID_SIZE] = {0};
+        uint8_t base[STREAM_ID_SIZE] = {0};
         const struct slice id = rdb_read_string(input, &room);
-        if (id.size == ID_SIZE) {
-            memcpy(base, id.data, ID_SIZE);
+        if (id.size == STREAM_ID_SIZE) {
+            memcpy(base, id.data, STREAM_ID_SIZE);
         } else {
             (void)fail_node(reading);
         }
         const struct slice node = rdb_read_packed(input, &room);
-        goes_on = !input->has_error && read_node(reading, id_that_sorts(base), node);
+        goes_on = !input->has_error && read_node(reading, stream_id_decode(base), node);
     }
     buf_done(&room);
     return goes_on && !input->has_error;
@@ -194,15 +176,15 @@ static bool read_facts(struct stream_reading *reading)
 {
     struct rdb_input *input = reading->input;
     const uint64_t length = rdb_read_length(input);
-    const struct id last = read_id(input);
-    struct id deleted = {0};
+    const struct stream_id last = read_id(input);
+    struct stream_id deleted = {0};
     reading->added = reading->length;
     if (reading->type >= RDB_STREAM_2) {
         (void)read_id(input);
         deleted = read_id(input);
         reading->added = rdb_read_length(input);
     }
-    if (length != reading->length || (length > 0 && compare(last, reading->last) < 0)) {
+    if (length != reading->length || (length > 0 && stream_id_compare(last, reading->last) < 0)) {
         rdb_fail(input, "a stream's metadata does not match its entries");
     }
     reading->last = last;
@@ -217,14 +199,14 @@ static bool read_facts(struct stream_reading *reading)
 
 /* A pending entry. Which consumer has it stands further behind. */
 struct pending {
-    uint8_t id[ID_SIZE];
+    uint8_t id[STREAM_ID_SIZE];
     uint64_t delivered_ms;
     uint64_t deliveries;
 };
 
 static int compare_pending(const void *a, const void *b)
 {
-    return memcmp(((const struct pending *)a)->id, ((const struct pending *)b)->id, ID_SIZE);
+    return memcmp(((const struct pending *)a)->id, ((const struct pending *)b)->id, STREAM_ID_SIZE);
 }
 
 /* Reads the pending entries of a group, in the order of their ids. */
@@ -234,7 +216,7 @@ static void read_all_pending(struct rdb_input *input, struct buf *out)
     struct pending before = {0};
     for (; count > 0 && !input->has_error; count--) {
         struct pending pending;
-        rdb_read(input, pending.id, ID_SIZE);
+        rdb_read(input, pending.id, STREAM_ID_SIZE);
         pending.delivered_ms = rdb_read_u64(input);
         pending.deliveries = rdb_read_length(input);
         if (out->size > 0 && compare_pending(&before, &pending) >= 0) {
@@ -252,7 +234,7 @@ static bool read_pending_ids(struct stream_reading *reading, const struct buf *a
     bool goes_on = true;
     for (; count > 0 && goes_on && !input->has_error; count--) {
         struct pending wanted = {0};
-        rdb_read(input, wanted.id, ID_SIZE);
+        rdb_read(input, wanted.id, STREAM_ID_SIZE);
         const struct pending *pending = all->size == 0
                                             ? NULL
                                             : bsearch(&wanted, all->data, all->size / sizeof wanted,
@@ -262,7 +244,7 @@ static bool read_pending_ids(struct stream_reading *reading, const struct buf *a
             break;
         }
         begin_part(reading, STREAM_PART_PENDING);
-        put_id(reading, id_that_sorts(pending->id));
+        put_id(reading, stream_id_decode(pending->id));
         buf_put_u64(&reading->part, pending->delivered_ms);
         buf_put_u64(&reading->part, pending->deliveries);
         goes_on = end_part(reading);
@@ -301,12 +283,12 @@ static bool read_given_back(struct stream_reading *reading, const struct buf *al
 
 /* Older versions do not say how many entries a group has read. It is certain for a group that has
  * read none or all of them. */
-static int64_t guess_entries_read(const struct stream_reading *reading, struct id id)
+static int64_t guess_entries_read(const struct stream_reading *reading, struct stream_id id)
 {
-    if (reading->length == 0 || compare(id, reading->last) >= 0) {
+    if (reading->length == 0 || stream_id_compare(id, reading->last) >= 0) {
         return (int64_t)reading->added;
     }
-    const int order = compare(id, reading->first);
+    const int order = stream_id_compare(id, reading->first);
     return order > 0 ? -1 : order == 0;
 }
 
@@ -314,7 +296,7 @@ static bool read_group(struct stream_reading *reading, struct buf *room, struct 
 {
     struct rdb_input *input = reading->input;
     const struct slice name = rdb_read_string(input, room);
-    const struct id id = read_id(input);
+    const struct stream_id id = read_id(input);
     const int64_t entries_read = reading->type >= RDB_STREAM_2 ? (int64_t)rdb_read_length(input)
                                                                : guess_entries_read(reading, id);
     begin_part(reading, STREAM_PART_GROUP);

@@ -45,19 +45,13 @@ struct stream_id stream_id_decode(const uint8_t *bytes)
 
 static const uint8_t facts_key = RECORD_FACTS;
 
-static struct stream_id read_id(struct reader *reader)
-{
-    const uint64_t ms = reader_u64(reader);
-    return (struct stream_id){ms, reader_u64(reader)};
-}
-
 bool stream_facts_read(struct slice value, struct stream *ret_stream)
 {
     struct reader reader = reader_of(value);
     ret_stream->length = reader_u64(&reader);
     ret_stream->added = reader_u64(&reader);
-    ret_stream->last = read_id(&reader);
-    ret_stream->max_deleted = read_id(&reader);
+    ret_stream->last = stream_id_read(&reader);
+    ret_stream->max_deleted = stream_id_read(&reader);
     ret_stream->group_count = reader_u32(&reader);
     return reader_finished(&reader);
 }

@@ -63,6 +63,13 @@ bool stream_id_previous(struct stream_id *id);
 void stream_id_encode(struct stream_id id, uint8_t bytes[STREAM_ID_SIZE]);
 struct stream_id stream_id_decode(const uint8_t *bytes);
 
+/* Reads an id that was written as two u64. */
+static inline struct stream_id stream_id_read(struct reader *reader)
+{
+    const uint64_t ms = reader_u64(reader);
+    return (struct stream_id){ms, reader_u64(reader)};
+}
+
 struct stream {
     struct collection collection;
     bool exists;

@@ -61,9 +61,9 @@ static bool parse_text(struct slice text, uint64_t missing, struct stream_id *re
     return true;
 }
 
-bool parse_id_text(struct slice text, uint64_t missing, struct stream_id *ret_id)
+bool parse_id_text(struct slice text, struct stream_id *ret_id)
 {
-    return parse_text(text, missing, ret_id, NULL);
+    return parse_text(text, 0, ret_id, NULL);
 }
 
 static bool fail_id(struct store *store)
@@ -97,7 +97,7 @@ bool check_ids(struct store *store, struct reader arguments)
 struct stream_id next_checked_id(struct reader *ids)
 {
     struct stream_id id = {0};
-    (void)parse_id_text(reader_sized(ids), 0, &id);
+    (void)parse_id_text(reader_sized(ids), &id);
     return id;
 }
 

@@ -5,6 +5,7 @@
  */
 #include "types/stream/stream_commands.h"
 
+#include "base/amounts.h"
 #include "base/limits.h"
 #include "base/number.h"
 #include "store/executor/executor.h"
@@ -50,7 +51,7 @@ bool consumer_is_unseen(const struct map *map, const struct stream *stream,
     enum { SEEN_LAG_MS = 1000 };
     struct stream_consumer consumer;
     return map_is_redis_8(map) && (!consumer_find(stream, group, name, &consumer) ||
-                                   idle_ms(now_ms, consumer.seen_ms) >= SEEN_LAG_MS);
+                                   minus(now_ms, consumer.seen_ms) >= SEEN_LAG_MS);
 }
 
 /* Whether the memory budget allows the consumer, and `count` new pending entries. */
@@ -201,7 +202,7 @@ static bool parse_claim(struct store *store, struct reader *arguments, struct cl
     const uint8_t *from = arguments->at;
     struct stream_id id;
     struct reader rest = *arguments;
-    while (rest.left > 0 && parse_id_text(reader_sized(&rest), 0, &id)) {
+    while (rest.left > 0 && parse_id_text(reader_sized(&rest), &id)) {
         *arguments = rest;
     }
     *ret_ids = reader_of(slice_of(from, (size_t)(arguments->at - from)));
@@ -232,7 +233,7 @@ static void claim_one(struct store *store, struct claims *claims,
     if (!is_pending) {
         pending = (struct stream_pending){.id = id, .deliveries = 1};
     }
-    if (is_pending ? idle_ms(store->map.time_ms, pending.delivered_ms) < claims->min_idle_ms
+    if (is_pending ? minus(store->map.time_ms, pending.delivered_ms) < claims->min_idle_ms
                    : !options->is_forced) {
         return;
     }
@@ -330,7 +331,7 @@ static bool parse_autoclaim(struct store *store, struct reader *arguments, struc
 static bool claim_idle(struct store *store, struct claims *claims, struct stream_pending *pending)
 {
     struct stream_entry entry;
-    const bool is_idle = idle_ms(store->map.time_ms, pending->delivered_ms) >= claims->min_idle_ms;
+    const bool is_idle = minus(store->map.time_ms, pending->delivered_ms) >= claims->min_idle_ms;
     if (claims->is_dry_run) {
         return is_idle || !stream_find(&claims->stream, pending->id, &entry);
     }

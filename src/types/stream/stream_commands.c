@@ -213,8 +213,9 @@ void execute_xlen(struct store *store, struct reader *arguments, struct reply *)
 }
 
 /* XRANGE and XREVRANGE, which has the end of the range first. */
-static void put_range(struct store *store, struct reader *arguments, bool is_backward)
+void execute_xrange(struct store *store, struct reader *arguments, struct reply *)
 {
+    const bool is_backward = store->row->variant == RANGE_BACKWARD;
     const struct slice key = reader_sized(arguments);
     const struct slice first = reader_sized(arguments);
     const struct slice second = reader_sized(arguments);
@@ -244,14 +245,4 @@ static void put_range(struct store *store, struct reader *arguments, bool is_bac
     } else {
         (void)put_entries(store, &stream, from, to, count < 0 ? 0 : (uint64_t)count, is_backward);
     }
-}
-
-void execute_xrange(struct store *store, struct reader *arguments, struct reply *)
-{
-    put_range(store, arguments, false);
-}
-
-void execute_xrevrange(struct store *store, struct reader *arguments, struct reply *)
-{
-    put_range(store, arguments, true);
 }

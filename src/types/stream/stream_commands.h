@@ -15,8 +15,8 @@ static inline bool counts_as_redis_8(const struct store *store)
 
 /* ---- arguments ---- */
 
-/* Parses "5-1" or "5", for which the sequence is `missing`. */
-bool parse_id_text(struct slice text, uint64_t missing, struct stream_id *ret_id);
+/* Parses "5-1" or "5", for which the sequence is 0. */
+bool parse_id_text(struct slice text, struct stream_id *ret_id);
 
 /* The same for an argument, which must be an id. */
 bool parse_id(struct store *store, struct slice argument, struct stream_id *ret_id);
@@ -104,11 +104,6 @@ static inline uint64_t read_time_ms(const struct store *store)
     return store->random > store->map.time_ms ? store->random : store->map.time_ms;
 }
 
-static inline uint64_t idle_ms(uint64_t now_ms, uint64_t since_ms)
-{
-    return now_ms > since_ms ? now_ms - since_ms : 0;
-}
-
 /* ---- stream_idempotent.c: XADD with IDMP or IDMPAUTO ---- */
 
 struct idempotence {
@@ -166,8 +161,10 @@ bool consumer_is_unseen(const struct map *map, const struct stream *stream,
 
 /* ---- the functions of the rows ---- */
 
+/* The variants of XREVRANGE and XACKDEL, which share the functions of XRANGE and XDELEX. */
+enum { RANGE_BACKWARD = 1, DELETE_IN_GROUP };
+
 void execute_xack(struct store *store, struct reader *arguments, struct reply *reply);
-void execute_xackdel(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_xadd(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_xautoclaim(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_xcfgset(struct store *store, struct reader *arguments, struct reply *reply);
@@ -190,7 +187,6 @@ void execute_xpending(struct store *store, struct reader *arguments, struct repl
 void execute_xrange(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_xread(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_xreadgroup(struct store *store, struct reader *arguments, struct reply *reply);
-void execute_xrevrange(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_xsetid(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_xtrim(struct store *store, struct reader *arguments, struct reply *reply);
 

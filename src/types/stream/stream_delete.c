@@ -264,9 +264,10 @@ static int delete_one(struct store *store, struct deletion *deletion, struct str
     return is_deleted || deletion->group != NULL ? DELETED : NOT_FOUND;
 }
 
-static void delete_all(struct store *store, struct reader *arguments, bool has_group,
-                       struct reply *reply)
+/* XDELEX, and XACKDEL, which names a group after the key. */
+void execute_xdelex(struct store *store, struct reader *arguments, struct reply *reply)
 {
+    const bool has_group = store->row->variant == DELETE_IN_GROUP;
     struct stream_group group = {0};
     struct deletion deletion = {.group = has_group ? &group : NULL};
     struct stream *stream = &deletion.stream;
@@ -292,14 +293,4 @@ static void delete_all(struct store *store, struct reader *arguments, bool has_g
         event_rename(&store->map, deletion.has_deleted ? "xdel" : NULL);
         stream_close(&store->map, stream);
     }
-}
-
-void execute_xdelex(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    delete_all(store, arguments, false, reply);
-}
-
-void execute_xackdel(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    delete_all(store, arguments, true, reply);
 }

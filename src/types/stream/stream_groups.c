@@ -136,8 +136,7 @@ static struct stream_group decode_group(struct slice value)
     struct stream_group group;
     group.number = reader_u32(&reader);
     group.consumer_count = reader_u32(&reader);
-    group.last.ms = reader_u64(&reader);
-    group.last.sequence = reader_u64(&reader);
+    group.last = stream_id_read(&reader);
     group.entries_read = (int64_t)reader_u64(&reader);
     group.has_index = reader.left > 0;
     return group;

@@ -169,7 +169,7 @@ uint64_t idle_ms_until(const struct stream *stream, const struct stream_group *g
     struct stream_entry entry;
     uint64_t until_ms = UINT64_MAX;
     while (until_ms > 0 && next_pending(stream, group, &range, &pending)) {
-        const uint64_t left_ms = minus(min_idle_ms, idle_ms(now_ms, pending.delivered_ms));
+        const uint64_t left_ms = minus(min_idle_ms, minus(now_ms, pending.delivered_ms));
         if (left_ms < until_ms && (left_ms > 0 || stream_find(stream, pending.id, &entry))) {
             until_ms = left_ms;
             if (group->has_index) {

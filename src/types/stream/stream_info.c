@@ -1,6 +1,7 @@
 /* XINFO and XPENDING: information about a stream, its groups and their consumers. */
 #include "types/stream/stream_commands.h"
 
+#include "base/amounts.h"
 #include "base/number.h"
 
 static void put_name(struct store *store, const char *name)
@@ -250,9 +251,9 @@ void execute_xinfo_consumers(struct store *store, struct reader *arguments, stru
         reply_put_bytes(&store->page, name);
         put_number(store, "pending",
                    pending_of(&stream, &group, consumer.number, STREAM_ID_ZERO).count);
-        put_number(store, "idle", idle_ms(read_time_ms(store), consumer.seen_ms));
+        put_number(store, "idle", minus(read_time_ms(store), consumer.seen_ms));
         if (has_active) {
-            const uint64_t inactive_ms = idle_ms(read_time_ms(store), (uint64_t)consumer.active_ms);
+            const uint64_t inactive_ms = minus(read_time_ms(store), (uint64_t)consumer.active_ms);
             put_known(store, "inactive", true,
                       consumer.active_ms == NEVER_ACTIVE ? -1 : (int64_t)inactive_ms);
         }
@@ -318,7 +319,7 @@ static void put_pending(struct store *store, const struct stream *stream,
     while (count < filter->count && !reply_is_too_large(store) &&
            next_pending(stream, group, &range, &pending) &&
            stream_id_compare(pending.id, filter->to) <= 0) {
-        const uint64_t idle = idle_ms(read_time_ms(store), pending.delivered_ms);
+        const uint64_t idle = minus(read_time_ms(store), pending.delivered_ms);
         if (idle < filter->min_idle_ms) {
             note_work(store, WORK_ELEMENT_READ);
             continue;

@@ -12,17 +12,11 @@ bool stream_part_fits(struct slice part, size_t member_max)
             stream_fields_fit(fields, member_max));
 }
 
-static struct stream_id read_id(struct reader *reader)
-{
-    const uint64_t ms = reader_u64(reader);
-    return (struct stream_id){ms, reader_u64(reader)};
-}
-
 bool stream_part_is_valid(size_t, struct slice part)
 {
     struct reader reader = reader_of(part);
     const uint8_t kind = reader_u8(&reader);
-    const struct stream_id id = read_id(&reader);
+    const struct stream_id id = stream_id_read(&reader);
     switch (kind) {
     case STREAM_PART_ENTRY: {
         const size_t strings = reader_count_sized(reader);
@@ -56,8 +50,8 @@ struct stream_loading {
 
 static void add_facts(struct stream *stream, struct reader *reader)
 {
-    const struct stream_id last = read_id(reader);
-    const struct stream_id deleted = read_id(reader);
+    const struct stream_id last = stream_id_read(reader);
+    const struct stream_id deleted = stream_id_read(reader);
     const uint64_t added = reader_u64(reader);
     stream->last = stream_id_compare(last, stream->last) > 0 ? last : stream->last;
     stream->max_deleted = stream_id_compare(deleted, stream->last) <= 0 ? deleted : STREAM_ID_ZERO;
@@ -66,7 +60,7 @@ static void add_facts(struct stream *stream, struct reader *reader)
 
 static void add_group(struct stream_loading *loading, struct reader *reader)
 {
-    const struct stream_id last = read_id(reader);
+    const struct stream_id last = stream_id_read(reader);
     const int64_t entries_read = (int64_t)reader_u64(reader);
     loading->group_name = slice_of(reader->at, reader->left);
     if (!group_find(&loading->stream, loading->group_name, &loading->group)) {
@@ -92,7 +86,7 @@ static void add_consumer(const struct map *map, struct stream_loading *loading,
 
 static void add_pending(struct stream_loading *loading, struct reader *reader)
 {
-    struct stream_pending pending = {.id = read_id(reader)};
+    struct stream_pending pending = {.id = stream_id_read(reader)};
     (void)pending_find(&loading->stream, &loading->group, pending.id, &pending);
     pending.delivered_ms = reader_u64(reader);
     pending.deliveries = reader_u64(reader);
@@ -103,7 +97,7 @@ static void add_pending(struct stream_loading *loading, struct reader *reader)
 
 static void add_entry(struct store *store, struct stream *stream, struct reader *reader)
 {
-    const struct stream_id id = read_id(reader);
+    const struct stream_id id = stream_id_read(reader);
     if (stream_id_compare(id, stream->last) > 0) {
         append_entry(store, stream, id, *reader);
     }
@@ -117,7 +111,7 @@ static void add_window(struct stream *stream, struct reader *reader)
 
 static void add_message(struct store *store, struct stream *stream, struct reader *reader)
 {
-    const struct stream_id id = read_id(reader);
+    const struct stream_id id = stream_id_read(reader);
     struct idempotence ids = {.producer = reader_sized(reader)};
     ids.message = slice_of(reader->at, reader->left);
     const struct stream_message message = message_of_copy(store, &ids);

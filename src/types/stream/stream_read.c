@@ -64,7 +64,7 @@ static bool put_delivery(struct store *store, const struct read_request *request
     const size_t before = store->page.size;
     put_entry_with(store, stream, entry, request->claims ? 2 : 0);
     if (request->claims) {
-        const uint64_t ms = pending == NULL ? 0 : idle_ms(request->now_ms, pending->delivered_ms);
+        const uint64_t ms = pending == NULL ? 0 : minus(request->now_ms, pending->delivered_ms);
         reply_put_integer(&store->page, (int64_t)ms);
         reply_put_integer(&store->page, pending == NULL ? 0 : (int64_t)pending->deliveries);
     }
