@@ -1,5 +1,6 @@
 #include "base/log_terms.h"
 
+#include "base/amounts.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "kvapp/err.h"
@@ -139,9 +140,7 @@ uint64_t log_terms_first_difference(const struct log_terms *terms, uint64_t firs
 
 uint64_t log_terms_match_bound(const struct log_terms *terms, uint64_t index, uint64_t term)
 {
-    if (index > terms->last) {
-        index = terms->last;
-    }
+    index = least(index, terms->last);
     if (index < terms->base.index) {
         return index;
     }

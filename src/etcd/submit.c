@@ -1,5 +1,6 @@
 #include "etcd/submit.h"
 
+#include "base/amounts.h"
 #include "base/memory.h"
 #include "base/protobuf.h"
 #include "etcd/etcd_front.h"
@@ -212,9 +213,7 @@ static void put_off(struct front *front, struct pending *pending, uint64_t delay
     } else {
         pending->due_ms = front_now_ms(front) + delay_ms;
         list_push(&submitter->later, &pending->link);
-        if (pending->due_ms < submitter->later_ms) {
-            submitter->later_ms = pending->due_ms;
-        }
+        submitter->later_ms = least(submitter->later_ms, pending->due_ms);
     }
 }
 

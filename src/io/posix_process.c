@@ -1,5 +1,6 @@
 #include "io/process.h"
 
+#include "base/amounts.h"
 #include "io/crash.h"
 #include "io/posix_groups.h"
 
@@ -102,9 +103,7 @@ void io_process(struct io_process *ret_process)
         ret_process->memory_peak = (uint64_t)usage.ru_maxrss * 1024;
     }
     /* The kernel notes the peak now and then. */
-    if (ret_process->memory_peak < ret_process->memory) {
-        ret_process->memory_peak = ret_process->memory;
-    }
+    ret_process->memory_peak = larger(ret_process->memory_peak, ret_process->memory);
     ret_process->files_max = io_descriptors_max();
     struct utsname system;
     if (uname(&system) == 0) {

@@ -1,5 +1,6 @@
 #include "log/cache.h"
 
+#include "base/amounts.h"
 #include "base/memory.h"
 
 #include <stdlib.h>
@@ -111,9 +112,7 @@ void cache_truncate(struct cache *cache, uint64_t from)
 {
     CHECK(from <= cache->next);
     cache->next = from;
-    if (cache->first > from) {
-        cache->first = from;
-    }
+    cache->first = least(cache->first, from);
 }
 
 void cache_restart(struct cache *cache, uint64_t next)

@@ -2,6 +2,7 @@
  * The calls of storage.h that work in memory: staging, flushing, reading from the cache,
  * compaction. storage.c writes their changes to disk.
  */
+#include "base/amounts.h"
 #include "log/log_read.h"
 #include "log/storage_internal.h"
 
@@ -56,13 +57,6 @@ void storage_append_encoded(struct storage *storage, struct slice encoded)
     memcpy(stage(storage, encoded.size), encoded.data, encoded.size);
 }
 
-static void lower(uint64_t *index, uint64_t last)
-{
-    if (*index > last) {
-        *index = last;
-    }
-}
-
 void storage_truncate(struct storage *storage, uint64_t from)
 {
     CHECK(storage->state == STORAGE_OPEN);
@@ -70,9 +64,9 @@ void storage_truncate(struct storage *storage, uint64_t from)
     CHECK(from < storage->cache.next);
     cache_truncate(&storage->cache, from);
     log_terms_truncate(&storage->terms, from);
-    lower(&storage->synced_last, from - 1);
-    lower(&storage->flushed_last, from - 1);
-    lower(&storage->flush.last, from - 1);
+    storage->synced_last = least(storage->synced_last, from - 1);
+    storage->flushed_last = least(storage->flushed_last, from - 1);
+    storage->flush.last = least(storage->flush.last, from - 1);
     writer_truncate(&storage->writer, from);
     log_read_truncate(storage, from);
 }
@@ -278,9 +272,7 @@ bool storage_compact_frees(const struct storage *storage, uint64_t index)
 void storage_compact(struct storage *storage, uint64_t index)
 {
     CHECK(storage->state == STORAGE_OPEN);
-    if (index > storage->compact_index) {
-        storage->compact_index = index;
-    }
+    storage->compact_index = larger(storage->compact_index, index);
     storage_compact_continue(storage);
 }
 

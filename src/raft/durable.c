@@ -1,5 +1,6 @@
 #include "raft/durable.h"
 
+#include "base/amounts.h"
 #include "base/assert.h"
 
 void durable_init(struct durable *durable, uint64_t last_index)
@@ -48,26 +49,18 @@ void durable_stored(struct durable *durable, uint64_t ticket)
 void durable_truncate(struct durable *durable, uint64_t from)
 {
     CHECK(from > 0);
-    if (durable->index >= from) {
-        durable->index = from - 1;
-    }
+    durable->index = least(durable->index, from - 1);
     for (size_t i = 0; i < durable->count; i++) {
         struct durable_waiting *waiting = &durable->ring[(durable->head + i) % DURABLE_WAITING_MAX];
-        if (waiting->last_index >= from) {
-            waiting->last_index = from - 1;
-        }
+        waiting->last_index = least(waiting->last_index, from - 1);
     }
 }
 
 void durable_raise(struct durable *durable, uint64_t index)
 {
-    if (durable->index < index) {
-        durable->index = index;
-    }
+    durable->index = larger(durable->index, index);
     for (size_t i = 0; i < durable->count; i++) {
         struct durable_waiting *waiting = &durable->ring[(durable->head + i) % DURABLE_WAITING_MAX];
-        if (waiting->last_index < index) {
-            waiting->last_index = index;
-        }
+        waiting->last_index = larger(waiting->last_index, index);
     }
 }

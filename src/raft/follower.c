@@ -15,6 +15,7 @@
  */
 #include "raft/internal.h"
 
+#include "base/amounts.h"
 #include "base/assert.h"
 #include "base/mutation.h"
 #include "raft/repair.h"
@@ -63,9 +64,7 @@ static void refuse(struct raft *raft, const struct raft_message *message)
     response->read_round = request->read_round;
     response->promise_ms = promise_ms(raft);
     uint64_t hint = log_terms_match_bound(&raft->log, request->prev_index - 1, request->prev_term);
-    if (hint < raft->log.base.index) {
-        hint = raft->log.base.index;
-    }
+    hint = larger(hint, raft->log.base.index);
     response->hint_index = hint;
     response->hint_term = log_terms_at(&raft->log, hint);
     TRACE_STEP(raft,
@@ -170,9 +169,7 @@ void follower_append(struct raft *raft, const struct raft_event *event)
         effects_truncate(raft, last + 1);
         raft->verified = last;
     }
-    if (raft->verified < last) {
-        raft->verified = last;
-    }
+    raft->verified = larger(raft->verified, last);
     uint64_t commit =
         request->commit_index < raft->verified ? request->commit_index : raft->verified;
     if (MUTATION(unclamped_commit)) {
@@ -185,9 +182,7 @@ void follower_append(struct raft *raft, const struct raft_event *event)
     raft->ack.pending = true;
     raft->ack.heartbeat = raft->ack.heartbeat || request->entry_count == 0;
     raft->ack.prev_index = request->prev_index;
-    if (raft->ack.read_round < request->read_round) {
-        raft->ack.read_round = request->read_round;
-    }
+    raft->ack.read_round = larger(raft->ack.read_round, request->read_round);
     acknowledge(raft, last);
 }
 

@@ -20,6 +20,7 @@
  */
 #include "raft/internal.h"
 
+#include "base/amounts.h"
 #include "base/assert.h"
 #include "base/mutation.h"
 
@@ -262,9 +263,7 @@ static void append_refused(struct raft *raft, struct peer *peer,
     uint64_t below = response->prev_index - 1;
     uint64_t hint = response->hint_index < below ? response->hint_index : below;
     uint64_t match = log_terms_match_bound(&raft->log, hint, response->hint_term);
-    if (match < progress->match) {
-        match = progress->match;
-    }
+    match = larger(match, progress->match);
     TRACE_STEP(raft,
                "append after %" PRIu64 " refused by %" PRIu64 " in term %" PRIu64
                " with hint %" PRIu64 ":%" PRIu64 ", probing after %" PRIu64,
@@ -293,9 +292,7 @@ void leader_append_response(struct raft *raft, const struct raft_message *messag
     peer->progress.last_contact_ms = raft->now_ms;
     peer->progress.repairing = response->lost;
     uint64_t until_ms = lease_until(raft, response->read_round, response->promise_ms);
-    if (peer->progress.lease_until_ms < until_ms) {
-        peer->progress.lease_until_ms = until_ms;
-    }
+    peer->progress.lease_until_ms = larger(peer->progress.lease_until_ms, until_ms);
     if (peer->progress.round < response->read_round) {
         peer->progress.round = response->read_round;
         check_quorum_confirm(raft);
@@ -333,9 +330,7 @@ void leader_timer(struct raft *raft)
     raft->heartbeat_due_ms = raft->now_ms + raft->config.heartbeat_ms;
     raft->transfer.timeout_now_sent = false;
     repair_help_peers(raft);
-    if (raft->caught_up_index < raft->commit_index) {
-        raft->caught_up_index = raft->commit_index;
-    }
+    raft->caught_up_index = larger(raft->caught_up_index, raft->commit_index);
     if (raft->config.lease) {
         read_index_next_round(raft);
     }
@@ -357,18 +352,14 @@ uint64_t leader_wake_ms(const struct raft *raft)
     if (raft->pause_check.round != 0) {
         step_down_ms = raft->pause_check.deadline_ms;
     }
-    if (step_down_ms < wake_ms) {
-        wake_ms = step_down_ms;
-    }
+    wake_ms = least(wake_ms, step_down_ms);
     if (raft->transfer.target != 0 && raft->transfer.deadline_ms < wake_ms) {
         wake_ms = raft->transfer.deadline_ms;
     }
     if (raft->durable.count > 0) {
         uint64_t requested_ms = durable_waiting(&raft->durable, 0)->requested_ms;
         uint64_t stall_ms = requested_ms + raft->config.disk_stall_ms;
-        if (stall_ms < wake_ms) {
-            wake_ms = stall_ms;
-        }
+        wake_ms = least(wake_ms, stall_ms);
     }
     return wake_ms;
 }

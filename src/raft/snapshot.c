@@ -22,6 +22,7 @@
  */
 #include "raft/internal.h"
 
+#include "base/amounts.h"
 #include "base/assert.h"
 #include "base/mutation.h"
 #include "kvapp/err.h"
@@ -190,9 +191,7 @@ static void install(struct raft *raft, struct log_position position,
         raft->snapshot = position;
     }
     commit_to(raft, position.index);
-    if (raft->verified < position.index) {
-        raft->verified = position.index;
-    }
+    raft->verified = larger(raft->verified, position.index);
 }
 
 void snapshot_installed(struct raft *raft, const struct raft_installed *installed)

@@ -19,6 +19,7 @@
  */
 #include "redis/pubsub/pubsub.h"
 
+#include "base/amounts.h"
 #include "base/memory.h"
 #include "redis/connection.h"
 #include "redis/state/message_limit.h"
@@ -274,9 +275,7 @@ static int take_progress(struct front *front, uint64_t from, struct slice payloa
     if (peer == NULL) {
         return err;
     }
-    if (progress.applied > pubsub->applied_elsewhere) {
-        pubsub->applied_elsewhere = progress.applied;
-    }
+    pubsub->applied_elsewhere = larger(pubsub->applied_elsewhere, progress.applied);
     if (progress.tag >= peer->first_version && progress.tag <= pubsub->subscriptions.version &&
         progress.tag > peer->known_version) {
         peer->known_version = progress.tag;

@@ -10,6 +10,7 @@
  */
 #include "store/sessions/session_internal.h"
 
+#include "base/amounts.h"
 #include "base/hash.h"
 #include "base/limits.h"
 #include "base/memory.h"
@@ -222,9 +223,7 @@ static void use(struct sessions *sessions, struct session *session, uint64_t ind
 /* Raises the low-water mark if the new one is higher, and drops the replies up to it. */
 static void raise_low_water_mark(struct session *session, uint64_t low_water_mark)
 {
-    if (low_water_mark > session->low_water_mark) {
-        session->low_water_mark = low_water_mark;
-    }
+    session->low_water_mark = larger(session->low_water_mark, low_water_mark);
     while (session->count > 0 && session_reply(session, 0)->sequence <= session->low_water_mark) {
         ring_drop_first(session);
     }

@@ -13,6 +13,7 @@
  */
 #include "redis/state/resp/resp_decode.h"
 
+#include "base/amounts.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/number.h"
@@ -87,9 +88,7 @@ static void add_argument(struct resp_decoder *decoder, size_t offset, size_t siz
 static int find(struct resp_decoder *decoder, struct slice bytes, uint8_t byte, const char *too_big)
 {
     size_t end = decoder->from + RESP_INLINE_MAX + 1;
-    if (end > bytes.size) {
-        end = bytes.size;
-    }
+    end = least(end, bytes.size);
     CHECK(decoder->at <= end);
     const uint8_t *found = memchr(bytes.data + decoder->at, byte, end - decoder->at);
     decoder->at = found != NULL ? (size_t)(found - bytes.data) : end;
