@@ -53,8 +53,7 @@ void redis_put_panels(struct front *front, struct buf *out)
         json_put_null(out, "slow");
         return;
     }
-    json_put_name(out, "slow");
-    buf_put_u8(out, '{');
+    json_begin_object(out, "slow");
     json_put_number(out, "total", slowlog->next_id);
     json_put_name(out, "newest");
     slowlog_put_json(slowlog, SLOW_REQUESTS_SHOWN, io_wall_ms(front->io) / 1000, out);

@@ -21,10 +21,7 @@ bool members_split_address(const char *peer_address, uint32_t port_offset,
     if (colon == NULL || !redis_parse_number(slice_of_string(colon + 1), &port)) {
         return false;
     }
-    bool is_bracketed = address[0] == '['; /* IPv6 */
-    size_t size = (size_t)(colon - address) - (is_bracketed ? 2 : 0);
-    memcpy(member->host, address + (is_bracketed ? 1 : 0), size);
-    member->host[size] = '\0';
+    address_host(address, member->host);
     member->port = (unsigned)port;
     return true;
 }

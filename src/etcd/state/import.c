@@ -9,6 +9,7 @@
 #include "etcd/state/calls.h"
 #include "etcd/state/execute.h"
 #include "etcd/state/view.h"
+#include "store/commands/arguments.h"
 #include "store/commands/call.h"
 #include "store/encoding/reply_value.h"
 #include "store/values/links.h"
@@ -327,19 +328,10 @@ static const char *execute_action(struct store *store, struct slice name, int64_
     return "syntax error";
 }
 
-static void put_failure(struct store *store, const char *reason)
-{
-    struct buf text = {0};
-    buf_print(&text, "ERR %s", reason);
-    buf_put_u8(&text, '\0');
-    reply_put_error(&store->page, (const char *)text.data);
-    buf_done(&text);
-}
-
 static bool parse_revision(struct store *store, struct reader *arguments, int64_t *ret_revision)
 {
     if (!number_parse(reader_sized(arguments), ret_revision) || *ret_revision < 0) {
-        put_failure(store, "the revision is not an integer or out of range");
+        put_error(store, "ERR the revision is not an integer or out of range");
         return false;
     }
     return true;
@@ -350,7 +342,7 @@ static void execute_import(struct store *store, struct reader *arguments, struct
     const struct slice action = reader_sized(arguments);
     int64_t revision;
     if (store->following.state != ENTRY_FOLLOWED || (store->map.followed & FOLLOWED_ETCD) == 0) {
-        put_failure(store, "this command is for kvapp migrate: it must follow KV.FOLLOW AT");
+        put_error(store, "ERR this command is for kvapp migrate: it must follow KV.FOLLOW AT");
         return;
     }
     if (!parse_revision(store, arguments, &revision)) {
@@ -364,7 +356,7 @@ static void execute_import(struct store *store, struct reader *arguments, struct
     if (failure == NULL) {
         reply_put_ok(&store->page);
     } else {
-        put_failure(store, failure);
+        put_error(store, "ERR %s", failure);
     }
     buf_done(&message);
     buf_clear(&store->value);
@@ -498,9 +490,9 @@ static void execute_scan(struct store *store, struct reader *arguments, struct r
         return;
     }
     if (revision > keyspace.revision) {
-        put_failure(store, etcd_error_text(ETCD_ERR_FUTURE_REVISION));
+        put_error(store, "ERR %s", etcd_error_text(ETCD_ERR_FUTURE_REVISION));
     } else if (revision != 0 && revision < keyspace.compacted) {
-        put_failure(store, etcd_error_text(ETCD_ERR_COMPACTED));
+        put_error(store, "ERR %s", etcd_error_text(ETCD_ERR_COMPACTED));
     } else {
         put_scanned(store, &keyspace, revision == 0 ? keyspace.revision : revision,
                     reader_sized(arguments));

@@ -19,11 +19,8 @@ struct filter {
 
 static bool read_id(struct slice text, const struct resp_writer *writer, uint64_t *ret_id)
 {
-    const bool is_id = redis_parse_number(text, ret_id) && *ret_id > 0;
-    if (!is_id) {
-        resp_error(writer, "ERR client-id should be greater than 0");
-    }
-    return is_id;
+    return (redis_parse_number(text, ret_id) && *ret_id > 0) ||
+           WITH_ERROR(false, writer, "ERR client-id should be greater than 0");
 }
 
 static bool read_age(struct slice text, const struct resp_writer *writer, int64_t *ret_age_s)
@@ -31,10 +28,7 @@ static bool read_age(struct slice text, const struct resp_writer *writer, int64_
     if (!number_parse(text, ret_age_s)) {
         return WITH_ERROR(false, writer, "ERR maxage is not an integer or out of range");
     }
-    if (*ret_age_s <= 0) {
-        resp_error(writer, "ERR maxage should be greater than 0");
-    }
-    return *ret_age_s > 0;
+    return *ret_age_s > 0 || WITH_ERROR(false, writer, "ERR maxage should be greater than 0");
 }
 
 static bool read_user(const struct handler_call *call, const struct slice *name,

@@ -1,6 +1,7 @@
 /* Sends the full sync and the replication stream to replicas, and disconnects lagging replicas. */
 #include "redis/replicas/replica.h"
 
+#include "base/address_list.h"
 #include "base/amounts.h"
 #include "base/memory.h"
 #include "redis/client_state/cmd_client.h"
@@ -35,10 +36,8 @@ struct replica *replica_of(struct client_connection *connection)
         replica->connection = connection;
         char peer[ADDRESS_SIZE_MAX];
         io_stream_peer(connection->stream, peer);
-        const char *colon = strrchr(peer, ':');
-        const size_t bracket = peer[0] == '['; /* IPv6 */
-        if (colon != NULL) {
-            memcpy(replica->host, peer + bracket, (size_t)(colon - peer) - 2 * bracket);
+        if (strchr(peer, ':') != NULL) {
+            address_host(peer, replica->host);
         }
         redis->replica = replica;
     }

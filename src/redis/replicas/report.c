@@ -112,8 +112,7 @@ void replication_put_panel(const struct front *front, struct buf *out)
         json_put_null(out, "replicas");
         return;
     }
-    json_put_name(out, "replicas");
-    buf_put_u8(out, '{');
+    json_begin_object(out, "replicas");
     json_put_number(out, "count", replication_count(front));
     json_put_number(out, "online", online);
     json_put_number(out, "lag_bytes", replication_lag(front));

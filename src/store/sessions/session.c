@@ -282,9 +282,7 @@ static void discard_least_recent(struct sessions *sessions)
 void sessions_done(struct sessions *sessions)
 {
     CHECK(sessions->frozen == NULL);
-    while (!list_empty(&sessions->recent)) {
-        discard_least_recent(sessions);
-    }
+    sessions_close_all(sessions);
     CHECK(sessions->reply_count == 0);
     free(sessions->buckets);
     *sessions = (struct sessions){0};
@@ -294,9 +292,7 @@ void sessions_drop_content(struct sessions *sessions)
 {
     const uint64_t digest = sessions->digest;
     CHECK(sessions->frozen == NULL);
-    while (!list_empty(&sessions->recent)) {
-        discard_least_recent(sessions);
-    }
+    sessions_close_all(sessions);
     sessions->digest = digest;
 }
 

@@ -273,7 +273,7 @@ uint64_t collection_weight(const struct collection *collection)
 }
 
 /* Drops the trees of a collection that is stored as a run, or is gone. */
-static void drop_trees(struct map *map, const struct collection *collection)
+void collection_discard(struct map *map, struct collection *collection)
 {
     elements_drop_eagerly(collection->elements.root, &map->garbage);
     elements_drop(collection->members.root, &map->garbage);
@@ -327,12 +327,7 @@ void collection_create(struct map *map, struct collection *collection, uint64_t 
                       collection->type | ITEM_HAS_TREES, expires_ms, first_expiry(collection));
         return;
     }
-    drop_trees(map, collection);
-}
-
-void collection_discard(struct map *map, struct collection *collection)
-{
-    drop_trees(map, collection);
+    collection_discard(map, collection);
 }
 
 /* ---- loading ---- */

@@ -1,5 +1,6 @@
 #include "store/values/links.h"
 
+#include "base/fixed_text.h"
 #include "base/number.h"
 
 #include <stdio.h>
@@ -10,11 +11,7 @@ enum { PREFIX_SIZE = sizeof prefix - 1, KEY_ROOM = PREFIX_SIZE + LINK_TEXT_SIZE 
 
 void link_set_text(char text[LINK_TEXT_SIZE], struct slice bytes)
 {
-    const size_t size = bytes.size < LINK_TEXT_SIZE ? bytes.size : LINK_TEXT_SIZE - 1;
-    for (size_t i = 0; i < size; i++) {
-        text[i] = (char)(bytes.data[i] >= ' ' && bytes.data[i] <= '~' ? bytes.data[i] : '?');
-    }
-    text[size] = '\0';
+    text_copy_printable(text, LINK_TEXT_SIZE, bytes);
 }
 
 static struct slice key_of(const char *name, char room[KEY_ROOM])

@@ -29,8 +29,9 @@ static const char *list_encoding(const struct item *, uint8_t)
 }
 
 /* A list consists of listpacks, each of which has some 8 KiB. A large element stands alone. */
-static void dump_list(const struct collection *list, struct buf *out)
+static void list_dump(const struct item *item, uint64_t time_ms, uint8_t, struct buf *out)
 {
+    const struct collection list = collection_of_item(item, time_ms);
     enum { CONTAINER_PLAIN = 1, CONTAINER_LISTPACK = 2 };
     struct elements_place place;
     struct element element;
@@ -39,10 +40,10 @@ static void dump_list(const struct collection *list, struct buf *out)
     size_t in_node = 0;
     uint64_t node_count = 0;
     listpack_begin(&listpack);
-    elements_seek(&list->elements, 0, &place);
+    elements_seek(&list.elements, 0, &place);
     for (bool is_end = false; !is_end;) {
         pause_point(DUMP_ELEMENT_WORK);
-        is_end = !elements_next(&list->elements, &place, &element);
+        is_end = !elements_next(&list.elements, &place, &element);
         if (in_node > 0 &&
             (is_end || element.is_large ||
              listpack.size + element.key.size + 1 + LIST_NODE_SPARE > LIST_NODE_MAX)) {
@@ -65,12 +66,6 @@ static void dump_list(const struct collection *list, struct buf *out)
     buf_append_slice(out, buf_slice(&nodes));
     buf_done(&listpack);
     buf_done(&nodes);
-}
-
-static void list_dump(const struct item *item, uint64_t time_ms, uint8_t, struct buf *out)
-{
-    const struct collection list = collection_of_item(item, time_ms);
-    dump_list(&list, out);
 }
 
 /* ---- KV.LOAD ---- */
@@ -175,11 +170,6 @@ static bool list_emit_diff(struct emitter *out, struct emitter_key key, const st
  * wherever the intended list has them.
  */
 
-static uint64_t length_of(const struct collection *list)
-{
-    return elements_count(&list->elements);
-}
-
 static struct element_value value_at(const struct collection *list, uint64_t rank)
 {
     const struct element element = elements_nth(&list->elements, rank);
@@ -188,7 +178,7 @@ static struct element_value value_at(const struct collection *list, uint64_t ran
 
 static bool is_at(const struct collection *list, uint64_t rank, struct element_value value)
 {
-    return rank < length_of(list) && element_values_equal(value_at(list, rank), value);
+    return rank < collection_length(list) && element_values_equal(value_at(list, rank), value);
 }
 
 /* Returns how many elements are equal in both lists, from these ranks on. */
@@ -205,18 +195,18 @@ static uint64_t count_equal(const struct collection *a, uint64_t a_rank, const s
             return elements_rank(&a->elements, &diff.before.place) - 1 - a_rank;
         }
     }
-    return least(length_of(a) - a_rank, length_of(b) - b_rank);
+    return least(collection_length(a) - a_rank, collection_length(b) - b_rank);
 }
 
 /* Whether `list` has all of `part` from this rank on. Long lists are compared by their digests,
  * since a run of equal elements would be walked through for each push and pop. */
 static bool has_at(const struct collection *list, uint64_t rank, const struct collection *part)
 {
-    const uint64_t count = length_of(part);
+    const uint64_t count = collection_length(part);
     if (!list->elements.has_digest || !part->elements.has_digest) {
         return count_equal(list, rank, part, 0) == count;
     }
-    return rank + count <= length_of(list) && is_at(list, rank, value_at(part, 0)) &&
+    return rank + count <= collection_length(list) && is_at(list, rank, value_at(part, 0)) &&
            elements_digest_of_part(&list->elements, rank, count) == part->elements.digest;
 }
 
@@ -279,7 +269,7 @@ static bool take(const struct value_merge *merge, struct collection *list, enum 
                  struct element_value value, uint64_t count)
 {
     const uint64_t from_left = end == LEFT ? 0 : count - 1;
-    const uint64_t from_right = length_of(list) - count + from_left;
+    const uint64_t from_right = collection_length(list) - count + from_left;
     const uint64_t likely = merge->list->left_pushes > 0 ? from_left : from_right;
     const uint64_t other = merge->list->left_pushes > 0 ? from_right : from_left;
     const uint64_t rank = is_at(list, likely, value)  ? likely
@@ -294,8 +284,8 @@ static bool take(const struct value_merge *merge, struct collection *list, enum 
 static bool merge_shrinking(const struct value_merge *merge, struct collection *result)
 {
     const struct collection *before = &merge->before;
-    const uint64_t count = length_of(before);
-    const uint64_t removed = count - length_of(&merge->after);
+    const uint64_t count = collection_length(before);
+    const uint64_t removed = count - collection_length(&merge->after);
     uint64_t left = has_at(before, removed, &merge->after) ? removed : 0;
     while (!has_at(before, left, &merge->after)) {
         if (left++ == removed) {
@@ -312,8 +302,8 @@ static bool merge_shrinking(const struct value_merge *merge, struct collection *
 /* Returns the rank at which `longer` has its additional elements, or UINT64_MAX. */
 static uint64_t find_insertion(const struct collection *shorter, const struct collection *longer)
 {
-    const uint64_t count = length_of(shorter);
-    const uint64_t added = length_of(longer) - count;
+    const uint64_t count = collection_length(shorter);
+    const uint64_t added = collection_length(longer) - count;
     if (has_at(longer, added, shorter)) {
         return 0;
     }
@@ -324,9 +314,9 @@ static uint64_t find_insertion(const struct collection *shorter, const struct co
 /* The values are the real ones: a move from another list may have brought others in the trial. */
 static bool merge_growth(struct value_merge *merge, struct collection *result)
 {
-    const uint64_t added = length_of(&merge->after) - length_of(&merge->before);
-    const uint64_t count = length_of(&merge->intended);
-    if (length_of(&merge->trial) != count + added) {
+    const uint64_t added = collection_length(&merge->after) - collection_length(&merge->before);
+    const uint64_t count = collection_length(&merge->intended);
+    if (collection_length(&merge->trial) != count + added) {
         return false;
     }
     const uint64_t from = find_insertion(&merge->before, &merge->after);
@@ -348,9 +338,9 @@ static bool merge_growth(struct value_merge *merge, struct collection *result)
 /* Returns the rank of the only element that differs, or UINT64_MAX. */
 static uint64_t find_replacement(const struct collection *old, const struct collection *new)
 {
-    const uint64_t count = length_of(old);
+    const uint64_t count = collection_length(old);
     const uint64_t rank = count_equal(old, 0, new, 0);
-    const bool is_only_one = length_of(new) == count && rank < count &&
+    const bool is_only_one = collection_length(new) == count && rank < count &&
                              count_equal(old, rank + 1, new, rank + 1) == count - rank - 1;
     return is_only_one ? rank : UINT64_MAX;
 }
@@ -360,7 +350,7 @@ static bool merge_same_length(struct value_merge *merge, struct collection *resu
 {
     const struct collection *before = &merge->before;
     const struct collection *after = &merge->after;
-    const uint64_t count = length_of(before);
+    const uint64_t count = collection_length(before);
     const uint64_t real = find_replacement(before, after);
     const uint64_t tried = find_replacement(&merge->intended, &merge->trial);
     if (real != UINT64_MAX || has_at(before, 0, after)) {
@@ -393,8 +383,8 @@ static bool merge_lists(struct value_merge *merge)
         merge->takes_trial = true;
         return true;
     }
-    const uint64_t old_length = length_of(&merge->before);
-    const uint64_t new_length = length_of(&merge->after);
+    const uint64_t old_length = collection_length(&merge->before);
+    const uint64_t new_length = collection_length(&merge->after);
     struct collection result;
     CHECK(collection_open(merge->map, merge->key, TYPE_LIST, &result));
     /* Pops from the real list are in the middle of this one, where the digest needs a walk. */
@@ -456,7 +446,7 @@ static void value_counts_done(struct value_counts *values)
 /* A patch cannot put lost elements into the middle of a list, so their order does not count. */
 static bool have_same_elements(const struct collection *a, const struct collection *b)
 {
-    if (length_of(a) != length_of(b)) {
+    if (collection_length(a) != collection_length(b)) {
         return false;
     }
     struct value_counts values = count_values(a);
