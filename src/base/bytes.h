@@ -157,6 +157,13 @@ static inline void buf_shrink(struct buf *buf, size_t kept_max)
     }
 }
 
+/* Empties the buffer, and frees its memory if that exceeds `kept_max` bytes. */
+static inline void buf_reset(struct buf *buf, size_t kept_max)
+{
+    buf_clear(buf);
+    buf_shrink(buf, kept_max);
+}
+
 /* Makes room for `size` more bytes and returns where to write them. The buffer's size stays the
  * same. */
 uint8_t *buf_reserve(struct buf *buf, size_t size);

@@ -82,8 +82,7 @@ static void step_services(struct front *front)
         etcd_watches_step(&services->watches);
     }
     services->range_work = 0;
-    buf_clear(&services->piece);
-    buf_shrink(&services->piece, PIECE_KEPT);
+    buf_reset(&services->piece, PIECE_KEPT);
 }
 
 void etcd_front_step(struct kvapp_node *node)

@@ -116,8 +116,7 @@ static void on_send_done(struct io_send *send, int64_t result)
         drop_inserts(buffer, &buffer->in_flight_inserts, buffer->released_inserts);
         buffer->released_inserts = 0;
     }
-    buf_clear(&buffer->in_flight);
-    buf_shrink(&buffer->in_flight, IDLE_CAPACITY_MAX);
+    buf_reset(&buffer->in_flight, IDLE_CAPACITY_MAX);
     buffer->on_sent(buffer, result < 0 ? result : 0);
 }
 

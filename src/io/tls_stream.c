@@ -261,8 +261,7 @@ static void on_sent(struct io_send *send, int64_t result)
     struct tls_stream *tls = CONTAINER_OF(send, struct tls_stream, sending);
     tls->is_sending = false;
     tls->send_error = result < 0 ? result : 0;
-    buf_clear(&tls->in_flight);
-    buf_shrink(&tls->in_flight, IDLE_CAPACITY_MAX);
+    buf_reset(&tls->in_flight, IDLE_CAPACITY_MAX);
     if (!tls->is_closing) {
         send_more(tls);
     }

@@ -362,6 +362,5 @@ void pipeline_batch_done(struct pipeline_batch *batch)
 
 void redis_clear_buffer(struct buf *buf)
 {
-    buf_clear(buf);
-    buf_shrink(buf, IDLE_CAPACITY);
+    buf_reset(buf, IDLE_CAPACITY);
 }

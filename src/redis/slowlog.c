@@ -113,8 +113,7 @@ void slowlog_add(struct slowlog *slowlog, const struct slow_request *request, si
 {
     const bool is_full = slowlog->oldest != NULL && slowlog->count >= entries_max;
     struct slow_entry *entry = is_full ? take_oldest(slowlog) : memory_new(1, sizeof *entry);
-    buf_clear(&entry->texts);
-    buf_shrink(&entry->texts, REUSED_SIZE_MAX);
+    buf_reset(&entry->texts, REUSED_SIZE_MAX);
     entry->command = request->command;
     entry->time_s = request->time_s;
     entry->duration_us = request->duration_us;

@@ -42,8 +42,7 @@ static void send_chunk(struct response *response, bool ends_message)
 {
     response->has_chunks = true;
     response->carrier->send_chunk(response->context, buf_slice(&response->json), ends_message);
-    buf_clear(&response->json);
-    buf_shrink(&response->json, 8 * CHUNK_SIZE);
+    buf_reset(&response->json, 8 * CHUNK_SIZE);
 }
 
 /* ---- errors ---- */

@@ -359,8 +359,7 @@ static void execute_import(struct store *store, struct reader *arguments, struct
         put_error(store, "ERR %s", failure);
     }
     buf_done(&message);
-    buf_clear(&store->value);
-    buf_shrink(&store->value, ETCD_REQUEST_SIZE_MAX);
+    buf_reset(&store->value, ETCD_REQUEST_SIZE_MAX);
 }
 
 bool etcd_import_would_undo(const struct command *call)

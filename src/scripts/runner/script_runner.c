@@ -166,8 +166,7 @@ static bool run(struct script_runner *runner, struct request request)
     const bool is_usable =
         script_run(&runner->interpreter, &runner->state, runner->script,
                    (uint32_t)prng_next(&runner->seeds), request.prepared, entries);
-    buf_clear(&runner->copy);
-    buf_shrink(&runner->copy, KEPT_SIZE);
+    buf_reset(&runner->copy, KEPT_SIZE);
     script_state_free_if_large(&runner->state);
     runner->may_pause = false;
     if (runner->interpreter.freed > 0) {

@@ -132,8 +132,7 @@ static bool execute(struct execution *execution, struct command_iterator *parts)
         const bool done =
             script_answer(execution->interpreter, state, script, execution->seed++, answer);
         batch_add_reply(execution->replies, &(struct reply){.data = buf_slice(answer)});
-        buf_clear(answer);
-        buf_shrink(answer, ANSWER_SIZE_MAX);
+        buf_reset(answer, ANSWER_SIZE_MAX);
         return done;
     }
     struct reply reply;

@@ -69,11 +69,9 @@ static void finish(struct kvapp_node *node, struct search_task *search)
         const struct request parked = request_park(&search->request);
         request_queue_put(&searches->large, &parked, command, false);
     }
-    buf_clear(&search->command);
-    buf_shrink(&search->command, KEPT_SIZE);
+    buf_reset(&search->command, KEPT_SIZE);
     buf_move(&search->page, &kv_store(search->fork)->page);
-    buf_clear(&search->page);
-    buf_shrink(&search->page, KEPT_SIZE);
+    buf_reset(&search->page, KEPT_SIZE);
 }
 
 static void free_task(struct search_task *search)

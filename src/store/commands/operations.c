@@ -57,8 +57,7 @@ void operation_read(struct store *store, const struct command *command, struct r
         return;
     }
     select_database(store, command);
-    buf_clear(&store->page);
-    buf_shrink(&store->page, FRAME_SIZE_MAX);
+    buf_reset(&store->page, FRAME_SIZE_MAX);
     subject_set_command(command);
     operation_rows[command->operation].native.execute(store, command, reply);
     subject_set_command(NULL);

@@ -378,8 +378,7 @@ void batch_execute(struct store *store, const struct command *batch, struct repl
         reply->status = KV_ERR_UPLOAD_GONE;
         return;
     }
-    buf_clear(&store->replies);
-    buf_shrink(&store->replies, FRAME_SIZE_MAX);
+    buf_reset(&store->replies, FRAME_SIZE_MAX);
     const struct reply last = execute_all(&run);
     CHECK(run.mode != REPLIES_BOUNDED || store->replies.size <= run.room);
     if (run.mode == REPLIES_STREAMED && executor_must_continue(store, &last)) {

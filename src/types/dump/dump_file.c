@@ -29,8 +29,7 @@ static bool flush(struct dump_file *file)
         pause_point(chunk.size);
         is_written = file->write(file, chunk);
     }
-    buf_clear(out);
-    buf_shrink(out, 2 * (size_t)CHUNK_SIZE);
+    buf_reset(out, 2 * (size_t)CHUNK_SIZE);
     return is_written;
 }
 

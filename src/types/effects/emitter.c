@@ -233,10 +233,8 @@ static void put_field_expiries(struct emitter *out, const struct map *map)
 
 void emitter_begin_entry(struct emitter *out)
 {
-    buf_clear(&out->bytes);
-    buf_shrink(&out->bytes, KEPT_SIZE);
-    buf_clear(&out->fields);
-    buf_shrink(&out->fields, KEPT_SIZE);
+    buf_reset(&out->bytes, KEPT_SIZE);
+    buf_reset(&out->fields, KEPT_SIZE);
     (void)buf_extend(&out->bytes, PREFIX_ROOM);
     out->start = PREFIX_ROOM;
     out->state = (struct emitter_state){0};

@@ -79,8 +79,7 @@ bool changes_append(struct map *map)
     }
     const bool has_appended = append_new(map);
     changes->appended = 0;
-    buf_clear(notes_of(map));
-    buf_shrink(notes_of(map), KEPT_SIZE);
+    buf_reset(notes_of(map), KEPT_SIZE);
     return has_appended;
 }
 

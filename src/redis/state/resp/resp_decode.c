@@ -444,8 +444,7 @@ static int decode_line(struct resp_decoder *decoder, struct slice bytes)
  * large request is freed. */
 static void begin(struct resp_decoder *decoder)
 {
-    buf_clear(&decoder->text);
-    buf_shrink(&decoder->text, TEXT_KEPT_MAX);
+    buf_reset(&decoder->text, TEXT_KEPT_MAX);
     if (decoder->capacity > ARGUMENTS_KEPT_MAX) {
         free_arguments(decoder);
     }

@@ -121,8 +121,7 @@ static void move_to_backlog(struct search_engine *engine, struct buf *keys)
         *keys = empty;
     } else {
         buf_append_slice(&engine->backlog, buf_slice(keys));
-        buf_clear(keys);
-        buf_shrink(keys, KEPT_SIZE);
+        buf_reset(keys, KEPT_SIZE);
     }
 }
 
