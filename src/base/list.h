@@ -82,4 +82,28 @@ static inline struct list *list_pop(struct list *list)
     return first;
 }
 
+/* Returns the item that has `node` at `offset`, or NULL if `node` is the head of the list. */
+static inline void *list_item(const struct list *list, struct list *node, size_t offset)
+{
+    return node == list ? NULL : (char *)node - offset;
+}
+
+/* Loops over the items of a list, which are linked through their `member`. The body must leave the
+ * loop if it removes `item`. */
+#define LIST_EACH(type, item, list, member)                                                        \
+    for (type *item = list_item(list, (list)->next, offsetof(type, member)); item != NULL;         \
+         item = list_item(list, item->member.next, offsetof(type, member)))
+
+/* Like LIST_EACH, but the body may remove or free `item`, though no other item. */
+#define LIST_EACH_SAFE(type, item, list, member)                                                   \
+    for (type *item = list_item(list, (list)->next, offsetof(type, member)), *item##_next;         \
+         item != NULL &&                                                                           \
+         (item##_next = list_item(list, item->member.next, offsetof(type, member)), true);         \
+         item = item##_next)
+
+/* Removes the first item and runs the body, until the list is empty. */
+#define LIST_DRAIN(type, item, list, member)                                                       \
+    for (type *item = NULL;                                                                        \
+         (item = list_item(NULL, list_pop(list), offsetof(type, member))) != NULL;)
+
 #endif

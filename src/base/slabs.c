@@ -352,8 +352,7 @@ void *slabs_move(void *block, size_t size)
 
 uint64_t slabs_end_compaction(struct slabs *slabs)
 {
-    for (struct list *link; (link = list_pop(&slabs->emptying)) != NULL;) {
-        struct slab *slab = CONTAINER_OF(link, struct slab, link);
+    LIST_DRAIN (struct slab, slab, &slabs->emptying, link) {
         slab->is_emptying = false;
         slab->size_class->emptying_count--;
         if (slab->free != NULL) {

@@ -148,8 +148,7 @@ void keep_alives_take_response(struct front *front, const struct renew_response 
     if (!is_recent(front, response->asked_ms)) {
         return;
     }
-    for (struct list *at = waiting->next; at != waiting; at = at->next) {
-        struct keep_alive *keep_alive = CONTAINER_OF(at, struct keep_alive, link);
+    LIST_EACH (struct keep_alive, keep_alive, waiting, link) {
         if (keep_alive->tag == response->tag) {
             respond(keep_alive, (int64_t)response->revision, response->ttl);
             return;
@@ -172,8 +171,7 @@ void keep_alives_step(struct front *front)
 
 void keep_alives_stop(struct front *front)
 {
-    for (struct list *at; (at = list_pop(&keep_alives_of(front)->waiting)) != NULL;) {
-        struct keep_alive *keep_alive = CONTAINER_OF(at, struct keep_alive, link);
+    LIST_DRAIN (struct keep_alive, keep_alive, &keep_alives_of(front)->waiting, link) {
         (void)etcd_fail(keep_alive->call, ETCD_ERR_STOPPED);
         stop_waiting(keep_alive);
     }

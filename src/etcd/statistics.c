@@ -14,8 +14,8 @@ static uint64_t count_watchers(const struct front *front)
 {
     const struct list *streams = &front->etcd->services->watches.streams;
     uint64_t count = 0;
-    for (struct list *at = streams->next; at != streams; at = at->next) {
-        count += CONTAINER_OF(at, struct watch_stream, link)->by_id.count;
+    LIST_EACH (struct watch_stream, stream, streams, link) {
+        count += stream->by_id.count;
     }
     return count;
 }

@@ -480,8 +480,7 @@ static void take_later(struct etcd_submitter *submitter, uint64_t now_ms)
     list_init(&waiting);
     list_move(&waiting, &submitter->later);
     submitter->later_ms = UINT64_MAX;
-    for (struct list *at; (at = list_pop(&waiting)) != NULL;) {
-        struct pending *pending = CONTAINER_OF(at, struct pending, link);
+    LIST_DRAIN (struct pending, pending, &waiting, link) {
         if (is_unwanted(pending)) {
             end_with(pending, KV_ERR_NO_LEADER);
         } else if (pending->due_ms > now_ms) {
@@ -517,9 +516,7 @@ void etcd_submitter_stop(struct etcd_submitter *submitter)
 {
     list_move(&submitter->due, &submitter->later);
     submitter->later_ms = UINT64_MAX;
-    for (struct list *at = submitter->due.next; at != &submitter->due;) {
-        struct pending *pending = CONTAINER_OF(at, struct pending, link);
-        at = at->next;
+    LIST_EACH_SAFE (struct pending, pending, &submitter->due, link) {
         end_with(pending, KV_ERR_STOPPED);
     }
     list_init(&submitter->due);

@@ -100,8 +100,7 @@ void io_ready_run(struct io *io)
     struct list batch;
     list_init(&batch);
     list_move(&batch, &io->ready);
-    for (struct list *node = list_pop(&batch); node != NULL; node = list_pop(&batch)) {
-        struct io_ready *ready = CONTAINER_OF(node, struct io_ready, node);
+    LIST_DRAIN (struct io_ready, ready, &batch, node) {
         ready->run(ready);
     }
 }

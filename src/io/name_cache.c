@@ -43,8 +43,7 @@ static void on_result(struct io_query *query, const struct io_addresses *address
     struct list now;
     list_init(&now);
     list_move(&now, &name->lookups);
-    for (struct list *node = list_pop(&now); node != NULL; node = list_pop(&now)) {
-        struct lookup *lookup = CONTAINER_OF(node, struct lookup, node);
+    LIST_DRAIN (struct lookup, lookup, &now, node) {
         io_timer_cancel(io, &lookup->timer);
         finish(lookup, &last, result);
     }
@@ -78,8 +77,7 @@ static void forget(struct io *io, struct cached_name *name)
  * lookups. */
 static bool make_room(struct io *io)
 {
-    for (struct list *node = io->names.next; node != &io->names; node = node->next) {
-        struct cached_name *name = CONTAINER_OF(node, struct cached_name, node);
+    LIST_EACH (struct cached_name, name, &io->names, node) {
         if (!name->is_resolving && list_empty(&name->lookups)) {
             forget(io, name);
             return true;
@@ -91,8 +89,7 @@ static bool make_room(struct io *io)
 /* Returns NULL if there are too many names with lookups. */
 static struct cached_name *name_get(struct io *io, const char *host_port)
 {
-    for (struct list *node = io->names.next; node != &io->names; node = node->next) {
-        struct cached_name *name = CONTAINER_OF(node, struct cached_name, node);
+    LIST_EACH (struct cached_name, name, &io->names, node) {
         if (strcmp(name->host_port, host_port) == 0) {
             return name;
         }

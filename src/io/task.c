@@ -22,8 +22,8 @@ bool scheduler_admits(const struct scheduler *scheduler, const struct task_kind 
     if (room >= kind->stack_size) {
         return true;
     }
-    for (const struct list *at = scheduler->tasks.next; at != &scheduler->tasks; at = at->next) {
-        if (CONTAINER_OF(at, struct task, link)->kind == kind) {
+    LIST_EACH (struct task, task, &scheduler->tasks, link) {
+        if (task->kind == kind) {
             return false;
         }
     }

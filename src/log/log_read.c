@@ -285,8 +285,7 @@ void storage_read_start(struct storage *storage, struct storage_read *read, uint
 
 void log_read_truncate(struct storage *storage, uint64_t from)
 {
-    for (struct list *at = storage->reads.next; at != &storage->reads; at = at->next) {
-        struct read_job *job = CONTAINER_OF(at, struct read_job, node);
+    LIST_EACH (struct read_job, job, &storage->reads, node) {
         if (job->last >= from) {
             job->last = from - 1;
         }
@@ -295,8 +294,7 @@ void log_read_truncate(struct storage *storage, uint64_t from)
 
 bool log_read_uses_below(const struct storage *storage, uint64_t number)
 {
-    for (struct list *at = storage->reads.next; at != &storage->reads; at = at->next) {
-        const struct read_job *job = CONTAINER_OF(at, struct read_job, node);
+    LIST_EACH (const struct read_job, job, &storage->reads, node) {
         if (job->extent_count > 0 && job->segment.number < number) {
             return true;
         }

@@ -20,9 +20,8 @@ void snapshot_list_done(struct snapshot_list *snapshots)
 
 bool snapshot_list_is_busy(const struct snapshot_list *snapshots)
 {
-    const struct list *works = &snapshots->works;
-    for (const struct list *at = works->next; at != works; at = at->next) {
-        if (CONTAINER_OF(at, struct snapshot_work, node)->busy) {
+    LIST_EACH (struct snapshot_work, work, &snapshots->works, node) {
+        if (work->busy) {
             return true;
         }
     }

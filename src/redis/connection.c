@@ -178,9 +178,8 @@ static void on_result(struct client_connection *connection, const struct request
 bool redis_is_drained(const struct kvapp_node *node)
 {
     const struct front *front = front_of(node);
-    const struct list *waiting = &front->redis->waiting;
-    for (const struct list *at = waiting->next; at != waiting; at = at->next) {
-        if (CONTAINER_OF(at, struct redis_connection, waiting)->wait->delays_stop) {
+    LIST_EACH (struct redis_connection, redis, &front->redis->waiting, waiting) {
+        if (redis->wait->delays_stop) {
             return false;
         }
     }
@@ -190,9 +189,7 @@ bool redis_is_drained(const struct kvapp_node *node)
 void redis_stop(struct kvapp_node *node)
 {
     struct front *front = front_of(node);
-    struct list *waiting = &front->redis->waiting;
-    for (struct list *at = list_pop(waiting); at != NULL; at = list_pop(waiting)) {
-        struct redis_connection *redis = CONTAINER_OF(at, struct redis_connection, waiting);
+    LIST_DRAIN (struct redis_connection, redis, &front->redis->waiting, waiting) {
         redis->wait = NULL;
         if (connection_is_open(redis->connection)) {
             redis_reply_without_store(redis->connection, KV_ERR_STOPPED);
@@ -334,9 +331,8 @@ void redis_resume(struct kvapp_node *node)
     struct list resumed;
     list_init(&resumed);
     list_move(&resumed, &front->redis->ready);
-    for (struct list *at = list_pop(&resumed); at != NULL; at = list_pop(&resumed)) {
-        struct client_connection *connection =
-            CONTAINER_OF(at, struct redis_connection, ready)->connection;
+    LIST_DRAIN (struct redis_connection, redis, &resumed, ready) {
+        struct client_connection *connection = redis->connection;
         take_bytes(connection, slice_of(NULL, 0));
         if (connection->ended || redis_of(connection)->is_ending) {
             connection_end(connection);

@@ -370,9 +370,7 @@ const struct protocol http2_protocol = {
 
 void http2_send_away(struct front *front)
 {
-    const struct list *all = &front->clients->connections;
-    for (struct list *at = all->next; at != all; at = at->next) {
-        struct client_connection *connection = CONTAINER_OF(at, struct client_connection, link);
+    LIST_EACH (struct client_connection, connection, &front->clients->connections, link) {
         if (connection->protocol == &http2_protocol && !connection->ended) {
             go_away(connection, NGHTTP2_NO_ERROR, "the server is shutting down");
         }

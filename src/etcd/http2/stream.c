@@ -98,8 +98,7 @@ static void acknowledge(struct http2_stream *stream)
 /* Gives new window to the streams that keep a part of a message. */
 static void acknowledge_parts(struct http2_streams *streams)
 {
-    for (struct list *at = streams->receiving.next; at != &streams->receiving; at = at->next) {
-        struct http2_stream *stream = CONTAINER_OF(at, struct http2_stream, receiving);
+    LIST_EACH (struct http2_stream, stream, &streams->receiving, receiving) {
         if (!stream->waits_for_room) {
             acknowledge(stream);
             if (streams->kept > memory_share(streams->connection->front->memory, KEPT)) {
@@ -309,8 +308,8 @@ static void submit(struct http2_stream *stream)
 
 void http2_streams_submit(struct http2_streams *streams)
 {
-    for (struct list *at = list_pop(&streams->ready); at != NULL; at = list_pop(&streams->ready)) {
-        submit(CONTAINER_OF(at, struct http2_stream, ready));
+    LIST_DRAIN (struct http2_stream, stream, &streams->ready, ready) {
+        submit(stream);
     }
     acknowledge_parts(streams);
 }
@@ -349,9 +348,7 @@ void http2_streams_init(struct http2_streams *streams, struct client_connection 
 
 void http2_streams_close(struct http2_streams *streams)
 {
-    for (struct list *at = streams->all.next; at != &streams->all;) {
-        struct http2_stream *stream = CONTAINER_OF(at, struct http2_stream, link);
-        at = at->next;
+    LIST_EACH_SAFE (struct http2_stream, stream, &streams->all, link) {
         http2_stream_free(stream);
     }
 }

@@ -96,8 +96,7 @@ size_t range_index_tell(const struct range_index *index, struct slice key, int64
         if (group == NULL) {
             continue;
         }
-        for (struct list *at = group->ranges.next; at != &group->ranges; at = at->next) {
-            struct indexed_range *range = CONTAINER_OF(at, struct indexed_range, link);
+        LIST_EACH (struct indexed_range, range, &group->ranges, link) {
             if (etcd_range_has(range->key, range->end, key)) {
                 range->on_change(range, revision, revision);
             }
@@ -109,10 +108,8 @@ size_t range_index_tell(const struct range_index *index, struct slice key, int64
 
 void range_index_tell_all(const struct range_index *index, int64_t first, int64_t last)
 {
-    for (const struct list *link = index->all.next; link != &index->all; link = link->next) {
-        const struct range_group *group = CONTAINER_OF(link, struct range_group, link);
-        for (struct list *at = group->ranges.next; at != &group->ranges; at = at->next) {
-            struct indexed_range *range = CONTAINER_OF(at, struct indexed_range, link);
+    LIST_EACH (const struct range_group, group, &index->all, link) {
+        LIST_EACH (struct indexed_range, range, &group->ranges, link) {
             range->on_change(range, first, last);
         }
     }

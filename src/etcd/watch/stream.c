@@ -324,8 +324,8 @@ static void send_progress(const struct watch_stream *stream, int64_t id)
 static void answer_progress(struct watch_stream *stream)
 {
     stream->owes_progress = false;
-    for (const struct list *at = stream->all.next; at != &stream->all; at = at->next) {
-        if (!is_up_to_date(CONTAINER_OF(at, struct watch, link))) {
+    LIST_EACH (struct watch, watch, &stream->all, link) {
+        if (!is_up_to_date(watch)) {
             return;
         }
     }
@@ -339,8 +339,7 @@ void watch_stream_notify_progress(struct watch_stream *stream)
     if (stream->long_revision.watch != NULL || !etcd_call_has_room(stream->call)) {
         return;
     }
-    for (struct list *at = stream->all.next; at != &stream->all; at = at->next) {
-        struct watch *watch = CONTAINER_OF(at, struct watch, link);
+    LIST_EACH (struct watch, watch, &stream->all, link) {
         if (watch->wants_progress && !watch->has_sent && is_up_to_date(watch)) {
             send_progress(stream, watch->id);
         }
@@ -411,9 +410,7 @@ static void on_free(struct etcd_call *call)
     if (stream->watches == NULL) {
         return;
     }
-    for (struct list *at = stream->all.next; at != &stream->all;) {
-        struct watch *watch = CONTAINER_OF(at, struct watch, link);
-        at = at->next;
+    LIST_EACH_SAFE (struct watch, watch, &stream->all, link) {
         watch_free(watch);
     }
     list_remove(&stream->link);

@@ -111,8 +111,8 @@ static void notify_progress(struct etcd_watches *watches)
         return;
     }
     watches->progress_ms = now_ms + watches->front->options->etcd_progress_interval_ms;
-    for (struct list *at = watches->streams.next; at != &watches->streams; at = at->next) {
-        watch_stream_notify_progress(CONTAINER_OF(at, struct watch_stream, link));
+    LIST_EACH (struct watch_stream, stream, &watches->streams, link) {
+        watch_stream_notify_progress(stream);
     }
 }
 
@@ -127,8 +127,8 @@ static void check_rights(struct etcd_watches *watches)
     }
     watches->rechecked_version = watches->rights_version;
     watches->recheck_ms = front_now_ms(watches->front) + RECHECK_INTERVAL_MS;
-    for (struct list *at = watches->streams.next; at != &watches->streams; at = at->next) {
-        watch_stream_recheck(CONTAINER_OF(at, struct watch_stream, link));
+    LIST_EACH (struct watch_stream, stream, &watches->streams, link) {
+        watch_stream_recheck(stream);
     }
 }
 

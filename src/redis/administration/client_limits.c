@@ -78,8 +78,7 @@ static void check_all(struct front *front)
     const uint64_t size_max = kept_clients_memory(kept, view_memory(front->node).max);
     struct buf candidates = {0};
     uint64_t size = 0;
-    for (struct list *at = connections->next; at != connections; at = at->next) {
-        struct client_connection *connection = CONTAINER_OF(at, struct client_connection, link);
+    LIST_EACH (struct client_connection, connection, connections, link) {
         if (connection->protocol != &redis_protocol || !connection_is_open(connection) ||
             is_replica(redis_of(connection))) {
             continue;

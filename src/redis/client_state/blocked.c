@@ -14,9 +14,8 @@ bool redis_is_blocked(const struct client_connection *connection)
 size_t redis_blocked_count(const struct front *front)
 {
     size_t count = view_stats(front->node).blocked_callers;
-    const struct list *waiting = &front->redis->waiting;
-    for (const struct list *at = waiting->next; at != waiting; at = at->next) {
-        count += redis_is_blocked(CONTAINER_OF(at, struct redis_connection, waiting)->connection);
+    LIST_EACH (struct redis_connection, redis, &front->redis->waiting, waiting) {
+        count += redis_is_blocked(redis->connection);
     }
     return count;
 }

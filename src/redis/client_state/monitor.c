@@ -110,8 +110,7 @@ static void show(struct front *front, struct slice line, const struct redis_conn
     buf_print(&monitors->text, "+%" PRIu64 ".%06" PRIu64 " ", time_us / 1000000, time_us % 1000000);
     buf_append_slice(&monitors->text, line);
     buf_print(&monitors->text, "\r\n");
-    for (const struct list *at = monitors->all.next; at != &monitors->all; at = at->next) {
-        struct redis_connection *to = CONTAINER_OF(at, struct redis_connection, monitor);
+    LIST_EACH (struct redis_connection, to, &monitors->all, monitor) {
         if (own != NULL && to == from) {
             buf_append_slice(own, buf_slice(&monitors->text));
         } else {

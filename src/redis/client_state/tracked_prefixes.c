@@ -162,10 +162,8 @@ void tracked_prefixes_remove_all(struct tracked_prefixes *prefixes, struct list 
     struct list all;
     list_init(&all);
     list_move(&all, own);
-    for (struct list *at = all.next, *next; at != &all; at = next) {
-        struct prefix_client *client = CONTAINER_OF(at, struct prefix_client, of_client);
+    LIST_EACH_SAFE (struct prefix_client, client, &all, of_client) {
         struct tracked_prefix *prefix = client->prefix;
-        next = at->next;
         list_remove(&client->of_prefix);
         free(client);
         if (list_empty(&prefix->clients)) {

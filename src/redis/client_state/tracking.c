@@ -135,8 +135,8 @@ void tracking_forget_all(struct tracking *tracking)
     buf_clear(&tracking->unchecked);
     while (list_pop(&tracking->unsure) != NULL) {
     }
-    for (const struct list *at = tracking->clients.next; at != &tracking->clients; at = at->next) {
-        tracking_tell(CONTAINER_OF(at, struct tracking_client, link), slice_of(NULL, 0));
+    LIST_EACH (struct tracking_client, client, &tracking->clients, link) {
+        tracking_tell(client, slice_of(NULL, 0));
     }
 }
 
@@ -189,9 +189,8 @@ static void invalidate(struct front *front, struct slice name, uint64_t revision
 static uint64_t find_writer(const struct tracked_prefix *prefix, uint64_t revision,
                             const struct caller *writer)
 {
-    for (const struct list *at = prefix->clients.next; at != &prefix->clients; at = at->next) {
-        const struct tracking_client *client =
-            CONTAINER_OF(at, struct prefix_client, of_prefix)->owner;
+    LIST_EACH (struct prefix_client, prefix_client, &prefix->clients, of_prefix) {
+        const struct tracking_client *client = prefix_client->owner;
         if (is_own(client, revision, writer)) {
             return client->redis->connection->id;
         }
@@ -307,8 +306,8 @@ static void broadcast(struct tracking *tracking, struct tracked_prefix *prefix)
         has_writers = has_writers || keys[i].writer != 0;
     }
     bool is_common = false; /* `array` is the same for every client that may hear of all keys. */
-    for (const struct list *at = prefix->clients.next; at != &prefix->clients; at = at->next) {
-        struct tracking_client *client = CONTAINER_OF(at, struct prefix_client, of_prefix)->owner;
+    LIST_EACH (struct prefix_client, prefix_client, &prefix->clients, of_prefix) {
+        struct tracking_client *client = prefix_client->owner;
         if (tracking->work > WORK_MAX) {
             tracking_tell(client, slice_of(NULL, 0));
             continue;
@@ -412,9 +411,8 @@ static void step(struct front *front)
     check_contact(front);
     ask_for_commits(front);
     tracking_check_reads(front);
-    for (struct list *at = list_pop(&tracking->prefixes.written); at != NULL;
-         at = list_pop(&tracking->prefixes.written)) {
-        broadcast(tracking, CONTAINER_OF(at, struct tracked_prefix, written));
+    LIST_DRAIN (struct tracked_prefix, prefix, &tracking->prefixes.written, written) {
+        broadcast(tracking, prefix);
     }
     tracking->work = 0;
     limit_table(front);

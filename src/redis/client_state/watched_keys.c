@@ -126,8 +126,8 @@ static void check_key(struct absent_keys *absent, const struct map *map, struct 
 
 static void check_all_keys(struct absent_keys *absent, const struct map *map)
 {
-    for (struct list *at = absent->owners.next; at != &absent->owners; at = at->next) {
-        struct watched_key *key = CONTAINER_OF(at, struct watched_keys, link)->newest;
+    LIST_EACH (struct watched_keys, keys, &absent->owners, link) {
+        struct watched_key *key = keys->newest;
         for (; key != NULL; key = key->older) {
             if (key->is_absent) {
                 check_key(absent, map, key);

@@ -61,9 +61,7 @@ static bool may_listen(const struct redis_connection *redis, const struct accoun
 {
     for (unsigned kind = 0; redis->pubsub != NULL && kind < CHANNEL_KINDS; kind++) {
         const struct list *all = &redis->pubsub->subscriber.subscriptions[kind];
-        for (const struct list *at = all->next; at != all; at = at->next) {
-            const struct subscription *subscription =
-                CONTAINER_OF(at, struct subscription, of_subscriber);
+        LIST_EACH (const struct subscription, subscription, all, of_subscriber) {
             if (!user_may_subscribe(account->user, channel_name(subscription->channel),
                                     kind == CHANNEL_PATTERN)) {
                 return false;
@@ -331,8 +329,7 @@ static void cmd_pubsub_channels(const struct handler_call *call)
     struct buf names = {0};
     const struct resp_writer name_writer = {.out = &names, .version = call->writer->version};
     size_t count = 0;
-    for (const struct list *at = all->next; at != all; at = at->next) {
-        const struct channel *channel = CONTAINER_OF(at, struct channel, active);
+    LIST_EACH (const struct channel, channel, all, active) {
         if (glob == NULL || glob_fits(glob, channel_name(channel))) {
             resp_bulk(&name_writer, channel_name(channel));
             count++;

@@ -19,9 +19,7 @@ uint64_t pubsub_publish_here(struct front *front, const struct pubsub_message *m
     while ((receiver = subscriptions_match(&pubsub->subscriptions, publication->kind,
                                            publication->channel, receiver)) != NULL) {
         count += receiver->subscriber_count;
-        for (struct list *at = receiver->remotes.next; at != &receiver->remotes; at = at->next) {
-            const struct remote_channel *remote =
-                CONTAINER_OF(at, struct remote_channel, of_channel);
+        LIST_EACH (const struct remote_channel, remote, &receiver->remotes, of_channel) {
             CONTAINER_OF(remote->server, struct pubsub_remote, server)->receivers +=
                 remote->subscriber_count;
         }
@@ -36,12 +34,11 @@ uint64_t pubsub_publish_here(struct front *front, const struct pubsub_message *m
 static uint64_t publish_everywhere(struct front *front, const struct pubsub_message *message)
 {
     const struct list *remotes = &pubsub_of(front)->remotes;
-    for (const struct list *at = remotes->next; at != remotes; at = at->next) {
-        CONTAINER_OF(at, struct pubsub_remote, link)->receivers = 0;
+    LIST_EACH (struct pubsub_remote, remote, remotes, link) {
+        remote->receivers = 0;
     }
     uint64_t count = pubsub_publish_here(front, message);
-    for (const struct list *at = remotes->next; at != remotes; at = at->next) {
-        const struct pubsub_remote *remote = CONTAINER_OF(at, struct pubsub_remote, link);
+    LIST_EACH (const struct pubsub_remote, remote, remotes, link) {
         /* The other side of a split stays connected for a while, but gets messages by a link. */
         if (remote->receivers > 0 && !peers_is_of_other_shard(front->peers, remote->id) &&
             pubsub_peers_send(front, remote->id, message)) {
@@ -72,8 +69,7 @@ void pubsub_queue(struct front *front, enum message_source source,
 /* Records that the messages of server `id` were delivered up to `position`. */
 static void note_progress(struct pubsub *pubsub, uint64_t id, uint64_t position)
 {
-    for (struct list *at = pubsub->remotes.next; at != &pubsub->remotes; at = at->next) {
-        struct pubsub_remote *remote = CONTAINER_OF(at, struct pubsub_remote, link);
+    LIST_EACH (struct pubsub_remote, remote, &pubsub->remotes, link) {
         if (remote->id == id) {
             remote->owes_progress = true;
             remote->progress.position = position;
@@ -108,9 +104,7 @@ bool pubsub_awaits_server(struct front *front, const struct publication *publica
     const struct channel *receiver = NULL;
     while ((receiver = subscriptions_match(&pubsub->subscriptions, publication->kind,
                                            publication->channel, receiver)) != NULL) {
-        for (struct list *at = receiver->remotes.next; at != &receiver->remotes; at = at->next) {
-            const struct remote_channel *remote =
-                CONTAINER_OF(at, struct remote_channel, of_channel);
+        LIST_EACH (const struct remote_channel, remote, &receiver->remotes, of_channel) {
             if (is_full(pubsub, CONTAINER_OF(remote->server, struct pubsub_remote, server)->id)) {
                 return true;
             }

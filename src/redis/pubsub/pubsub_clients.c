@@ -228,8 +228,8 @@ static size_t fair_share(const struct front *front)
     const struct pubsub *pubsub = pubsub_of(front);
     const uint64_t most = memory_share(front->memory, UNREAD_ALL_MAX / SHARES) * SHARES;
     uint64_t size = 0;
-    for (const struct list *at = pubsub->behind.next; at != &pubsub->behind; at = at->next) {
-        size += own_size(CONTAINER_OF(at, struct pubsub_client, behind));
+    LIST_EACH (struct pubsub_client, client, &pubsub->behind, behind) {
+        size += own_size(client);
     }
     return size > most ? most / pubsub->behind_count : SIZE_MAX;
 }
@@ -342,8 +342,8 @@ void pubsub_cut_subscribers(struct front *front, enum channel_kind kind, struct 
     const struct channel *receiver = NULL;
     while ((receiver = subscriptions_match(subscriptions, kind, channel, receiver)) != NULL) {
         const struct list *all = &receiver->subscriptions;
-        for (const struct list *at = all->next; at != all; at = at->next) {
-            struct subscriber *one = CONTAINER_OF(at, struct subscription, of_channel)->subscriber;
+        LIST_EACH (struct subscription, subscription, all, of_channel) {
+            struct subscriber *one = subscription->subscriber;
             cut_in_this_turn(front, CONTAINER_OF(one, struct pubsub_client, subscriber));
         }
     }
@@ -459,8 +459,7 @@ void pubsub_deliver(struct front *front, const struct channel *receiver,
     struct pubsub *pubsub = pubsub_of(front);
     struct encoded_message encoded = encode_message(receiver, message, &pubsub->text);
     const struct list *all = &receiver->subscriptions;
-    for (const struct list *at = all->next; at != all; at = at->next) {
-        const struct subscription *subscription = CONTAINER_OF(at, struct subscription, of_channel);
+    LIST_EACH (const struct subscription, subscription, all, of_channel) {
         if (message->source != FROM_LOG || message->publication.index > subscription->after_index) {
             deliver(front, CONTAINER_OF(subscription->subscriber, struct pubsub_client, subscriber),
                     &encoded);

@@ -45,8 +45,7 @@ STATIC_CHECK((WINDOW_PARTS + 1) * (PART_SIZE + PUBLICATION_COST) < ON_WAY_FULL,
 
 static struct pubsub_remote *find_remote(struct pubsub *pubsub, uint64_t id)
 {
-    for (struct list *at = pubsub->remotes.next; at != &pubsub->remotes; at = at->next) {
-        struct pubsub_remote *remote = CONTAINER_OF(at, struct pubsub_remote, link);
+    LIST_EACH (struct pubsub_remote, remote, &pubsub->remotes, link) {
         if (remote->id == id) {
             return remote;
         }
@@ -456,8 +455,8 @@ void pubsub_peers_step(struct front *front)
             send_backlog(front, &pubsub->peers[i]);
         }
     }
-    for (struct list *at = pubsub->remotes.next; at != &pubsub->remotes; at = at->next) {
-        tell_progress(front, CONTAINER_OF(at, struct pubsub_remote, link));
+    LIST_EACH (struct pubsub_remote, remote, &pubsub->remotes, link) {
+        tell_progress(front, remote);
     }
     if (!forget_lost(pubsub) || !subscriptions_settle(&pubsub->subscriptions, SETTLED_MAX)) {
         node_wake(front->node);
@@ -471,8 +470,8 @@ size_t pubsub_peers_memory(const struct front *front)
     for (size_t i = 0; i < pubsub->peer_count; i++) { /* Backlogs share their large messages. */
         size = pubsub->peers[i].backlog.size > size ? pubsub->peers[i].backlog.size : size;
     }
-    for (const struct list *at = pubsub->remotes.next; at != &pubsub->remotes; at = at->next) {
-        size += CONTAINER_OF(at, struct pubsub_remote, link)->parts.bytes.size;
+    LIST_EACH (struct pubsub_remote, remote, &pubsub->remotes, link) {
+        size += remote->parts.bytes.size;
     }
     return size;
 }

@@ -139,8 +139,7 @@ static void try_anchor(struct pattern_index *index, struct anchor *anchor, struc
     }
     anchor->searched_at = index->clock;
     index->tried += anchor->count;
-    for (const struct list *at = anchor->patterns.next; at != &anchor->patterns; at = at->next) {
-        const struct indexed_pattern *pattern = CONTAINER_OF(at, struct indexed_pattern, link);
+    LIST_EACH (const struct indexed_pattern, pattern, &anchor->patterns, link) {
         if (matches(index, pattern, text)) {
             buf_append(&index->matches, &pattern->match, sizeof pattern->match);
         }
@@ -172,8 +171,8 @@ void pattern_index_search(struct pattern_index *index, struct slice text)
     if (index->count * LOOKUPS_PER_TRY > text.size) {
         try_substrings(index, text);
     } else {
-        for (struct list *at = index->anchors.next; at != &index->anchors; at = at->next) {
-            try_anchor(index, CONTAINER_OF(at, struct anchor, link), text);
+        LIST_EACH (struct anchor, anchor, &index->anchors, link) {
+            try_anchor(index, anchor, text);
         }
     }
     const size_t count = index->matches.size / sizeof(struct match);

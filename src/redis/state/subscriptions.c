@@ -260,8 +260,7 @@ void remote_server_init(struct remote_server *server)
 static struct remote_channel *find_remote(const struct channel *channel,
                                           const struct remote_server *server)
 {
-    for (struct list *at = channel->remotes.next; at != &channel->remotes; at = at->next) {
-        struct remote_channel *remote = CONTAINER_OF(at, struct remote_channel, of_channel);
+    LIST_EACH (struct remote_channel, remote, &channel->remotes, of_channel) {
         if (remote->server == server) {
             return remote;
         }

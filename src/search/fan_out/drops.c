@@ -211,10 +211,7 @@ bool drops_take(struct shard_server *server, const struct request *request, stru
 
 void drops_step(struct shard_server *server)
 {
-    struct list *drops = &server->searches->drops;
-    for (struct list *at = drops->next; at != drops;) {
-        struct drop *drop = CONTAINER_OF(at, struct drop, at);
-        at = at->next;
+    LIST_EACH_SAFE (struct drop, drop, &server->searches->drops, at) {
         if (!drop->is_waiting) {
             submit_phase(server, drop);
         }
@@ -224,8 +221,7 @@ void drops_step(struct shard_server *server)
 /* The changes and queries have stopped before, which has ended every drop that waited for one. */
 void drops_stop(struct shard_server *server)
 {
-    for (struct list *at; (at = list_pop(&server->searches->drops)) != NULL;) {
-        struct drop *drop = CONTAINER_OF(at, struct drop, at);
+    LIST_DRAIN (struct drop, drop, &server->searches->drops, at) {
         CHECK(!drop->is_waiting);
         if (drop->phase == DROP_DROPPING) {
             fail_midway(drop, slice_of_string("the server is stopping"));

@@ -64,11 +64,6 @@ struct query {
     uint64_t deadline_ms; /* 0: there was no setback */
 };
 
-#define EACH_QUERY(server, each)                                                                   \
-    for (struct query *each = CONTAINER_OF((server)->searches->queries.next, struct query, at);    \
-         &each->at != &(server)->searches->queries;                                                \
-         each = CONTAINER_OF(each->at.next, struct query, at))
-
 bool queries_have_memory(const struct shard_server *server, size_t held_size, size_t size)
 {
     return held_size + size <= HELD_SIZE_FREE ||
@@ -296,7 +291,7 @@ static bool take_chunk(struct shard_server *server, struct query *query, size_t 
 static void take_result(struct shard_server *server, size_t shard, uint64_t link,
                         const struct shard_query_result *result)
 {
-    EACH_QUERY (server, query) {
+    LIST_EACH (struct query, query, &server->searches->queries, at) {
         const struct shard_reply *reply = &query->replies[shard];
         if (reply->state != REPLY_AWAITED || reply->tag != result->tag || reply->link != link) {
             continue;
@@ -383,7 +378,7 @@ static bool is_in_line(struct shard_server *server, const struct query *query)
     if (!query->has_lacked_memory || shard_now_ms(server) >= query->deadline_ms) {
         return false;
     }
-    EACH_QUERY (server, first) {
+    LIST_EACH (struct query, first, &server->searches->queries, at) {
         if (first->has_lacked_memory && first->phase != QUERY_ENDED) {
             return first != query;
         }
@@ -552,8 +547,7 @@ void queries_submit(struct shards *shards, const struct request *request, struct
 void queries_stop(struct shard_server *server)
 {
     CHECK(server->searches->merge_count == 0);
-    for (struct list *at; (at = list_pop(&server->searches->queries)) != NULL;) {
-        struct query *query = CONTAINER_OF(at, struct query, at);
+    LIST_DRAIN (struct query, query, &server->searches->queries, at) {
         if (query->phase != QUERY_ENDED) {
             finish(server, query, &(struct result){.reply.status = KV_ERR_STOPPED});
         }

@@ -67,10 +67,9 @@ static void fail_part(struct shard_server *server, struct query_part *part, int 
 
 static struct query_part *find_executing(const struct shard_server *server, uint64_t number)
 {
-    const struct list *parts = &server->searches->parts;
-    for (struct list *at = parts->next; at != parts; at = at->next) {
-        if (CONTAINER_OF(at, struct query_part, at)->number == number) {
-            return CONTAINER_OF(at, struct query_part, at);
+    LIST_EACH (struct query_part, part, &server->searches->parts, at) {
+        if (part->number == number) {
+            return part;
         }
     }
     return NULL;
@@ -165,9 +164,7 @@ void query_parts_begin_own(struct shard_server *server, const struct shard_query
 
 static void cancel(struct shard_server *server, uint64_t link, uint64_t tag)
 {
-    const struct list *parts = &server->searches->parts;
-    for (struct list *at = parts->next; at != parts; at = at->next) {
-        struct query_part *part = CONTAINER_OF(at, struct query_part, at);
+    LIST_EACH (struct query_part, part, &server->searches->parts, at) {
         if (part->link == link && part->tag == tag) {
             free_part(server, part);
             return;
@@ -227,9 +224,7 @@ static bool send_chunk(struct shard_server *server, struct query_part *part, str
 void query_parts_step(struct shard_server *server)
 {
     struct list *parts = &server->searches->parts;
-    for (struct list *at = parts->next; at != parts;) {
-        struct query_part *part = CONTAINER_OF(at, struct query_part, at);
-        at = at->next;
+    LIST_EACH_SAFE (struct query_part, part, parts, at) {
         if (part->phase == PART_QUEUED) {
             execute(server, part);
         }
@@ -250,8 +245,8 @@ void query_parts_step(struct shard_server *server)
 
 void query_parts_stop(struct shard_server *server)
 {
-    for (struct list *at; (at = list_pop(&server->searches->parts)) != NULL;) {
-        fail_part(server, CONTAINER_OF(at, struct query_part, at), KV_ERR_STOPPED, NULL);
+    LIST_DRAIN (struct query_part, part, &server->searches->parts, at) {
+        fail_part(server, part, KV_ERR_STOPPED, NULL);
     }
 }
 

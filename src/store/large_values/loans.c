@@ -195,9 +195,7 @@ void loans_end_from(struct loans *loans, uint64_t first)
 
 static void age(struct loans *loans, struct list *list)
 {
-    for (struct list *at = list->next; at != list;) {
-        struct lent *lent = lent_of(at);
-        at = at->next;
+    LIST_EACH_SAFE (struct lent, lent, list, link) {
         if (++lent->unused_seconds > LOAN_SECONDS) {
             end(loans, lent);
         }
@@ -260,8 +258,8 @@ void loans_peek(const struct loans *loans, uint64_t number, size_t offset, size_
 uint64_t loans_size(const struct loans *loans)
 {
     uint64_t size = 0;
-    for (struct list *at = loans->lent.next; at != &loans->lent; at = at->next) {
-        size += lent_of(at)->size;
+    LIST_EACH (const struct lent, lent, &loans->lent, link) {
+        size += lent->size;
     }
     return size;
 }

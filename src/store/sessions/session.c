@@ -447,8 +447,8 @@ void sessions_store(struct sessions *sessions, const struct command *command,
 uint64_t sessions_digest(const struct sessions *sessions)
 {
     uint64_t digest = 0;
-    for (const struct list *at = sessions->recent.next; at != &sessions->recent; at = at->next) {
-        struct session copy = *CONTAINER_OF(at, struct session, recent);
+    LIST_EACH (struct session, session, &sessions->recent, recent) {
+        struct session copy = *session;
         copy.replies_digest = 0;
         for (size_t position = 0; position < copy.count; position++) {
             copy.replies_digest += reply_digest(session_reply(&copy, position));
@@ -501,8 +501,8 @@ static void check_session(const struct sessions *sessions, const struct session 
 void sessions_check(const struct sessions *sessions)
 {
     struct walk walk = {.holder = sessions->holders.next};
-    for (struct list *at = sessions->recent.next; at != &sessions->recent; at = at->next) {
-        check_session(sessions, CONTAINER_OF(at, struct session, recent), &walk);
+    LIST_EACH (struct session, session, &sessions->recent, recent) {
+        check_session(sessions, session, &walk);
     }
     CHECK(walk.holder == &sessions->holders);
     CHECK(walk.count == sessions->count);

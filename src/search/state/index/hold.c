@@ -229,8 +229,7 @@ struct search_index *hold_find(const struct index_hold *hold, const struct catal
 const struct index_hold *hold_on_index(const struct search_engine *engine,
                                        const struct search_index *index)
 {
-    for (const struct list *at = engine->holds.next; at != &engine->holds; at = at->next) {
-        const struct index_hold *hold = CONTAINER_OF(at, struct index_hold, link);
+    LIST_EACH (const struct index_hold, hold, &engine->holds, link) {
         for (size_t i = 0; i < hold->count; i++) {
             if (hold->indexes[i] == index) {
                 return hold;

@@ -178,8 +178,7 @@ void graph_save_confirm(struct graph_transfer *save)
 
 void graph_save_forget(struct vector_pool *pool, uint64_t identity)
 {
-    for (struct list *node = pool->open.next; node != &pool->open; node = node->next) {
-        struct vector_index *index = CONTAINER_OF(node, struct vector_index, node);
+    LIST_EACH (struct vector_index, index, &pool->open, node) {
         if (index->identity == identity) {
             index->slots.changes = index->slots.live;
         }

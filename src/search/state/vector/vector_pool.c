@@ -56,8 +56,7 @@ uint64_t vector_pool_memory(const struct vector_pool *pool)
 
 bool vector_pool_needs_graph(const struct vector_pool *pool, uint64_t identity)
 {
-    for (struct list *node = pool->open.next; node != &pool->open; node = node->next) {
-        const struct vector_index *index = CONTAINER_OF(node, struct vector_index, node);
+    LIST_EACH (const struct vector_index, index, &pool->open, node) {
         if (index->identity == identity && index->options.has_graph &&
             (!index->is_scanned || index->slots.live >= SAVED_COUNT_MIN)) {
             return true;
@@ -255,8 +254,7 @@ bool vector_pool_step(struct vector_pool *pool, struct vector_job **ret_job)
         return true;
     }
     /* An index that is held or in use becomes active again afterwards. */
-    for (struct list *node; (node = list_pop(&pool->active)) != NULL;) {
-        struct vector_index *index = CONTAINER_OF(node, struct vector_index, work_node);
+    LIST_DRAIN (struct vector_index, index, &pool->active, work_node) {
         if (index->is_held) {
             continue;
         }
