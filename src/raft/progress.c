@@ -2,19 +2,6 @@
 
 #include "base/assert.h"
 
-const char *progress_state_name(enum progress_state state)
-{
-    switch (state) {
-    case PROGRESS_PROBE:
-        return "probe";
-    case PROGRESS_STREAM:
-        return "stream";
-    case PROGRESS_SNAPSHOT:
-        return "snapshot";
-    }
-    return "unknown";
-}
-
 void progress_reset(struct progress *progress, uint64_t next, uint64_t now_ms)
 {
     CHECK(next > 0);

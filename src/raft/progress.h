@@ -93,6 +93,4 @@ void progress_snapshot(struct progress *progress, uint64_t next);
 /* Returns the last index of the i-th oldest append in flight; i < window_count. */
 uint64_t progress_in_flight(const struct progress *progress, size_t i);
 
-const char *progress_state_name(enum progress_state state);
-
 #endif

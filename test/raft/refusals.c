@@ -334,7 +334,7 @@ static void only_a_leader_knows_match_indexes(void **state)
     raft_free(raft);
 }
 
-static void roles_and_states_have_names(void **state)
+static void roles_have_names(void **state)
 {
     (void)state;
     assert_string_equal(raft_role_name(RAFT_FOLLOWER), "follower");
@@ -342,10 +342,6 @@ static void roles_and_states_have_names(void **state)
     assert_string_equal(raft_role_name(RAFT_CANDIDATE), "candidate");
     assert_string_equal(raft_role_name(RAFT_LEADER), "leader");
     assert_string_equal(raft_role_name((enum raft_role)9), "unknown");
-    assert_string_equal(progress_state_name(PROGRESS_PROBE), "probe");
-    assert_string_equal(progress_state_name(PROGRESS_STREAM), "stream");
-    assert_string_equal(progress_state_name(PROGRESS_SNAPSHOT), "snapshot");
-    assert_string_equal(progress_state_name((enum progress_state)9), "unknown");
 }
 
 int main(void)
@@ -361,7 +357,7 @@ int main(void)
         cmocka_unit_test(uncommitted_entries_limit_proposals),
         cmocka_unit_test(an_unknown_event_is_refused),
         cmocka_unit_test(only_a_leader_knows_match_indexes),
-        cmocka_unit_test(roles_and_states_have_names),
+        cmocka_unit_test(roles_have_names),
     };
     return cmocka_run_group_tests_name("what raft refuses", tests, NULL, NULL);
 }
