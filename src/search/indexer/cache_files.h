@@ -7,18 +7,11 @@
 #define SEARCH_INDEXER_CACHE_FILES_H
 
 #include "log/data_dir.h"
+#include "search/state/cache_status.h"
 
 struct cache_files;
 struct kvapp_node;
 struct search_engine;
-
-enum cache_status {
-    CACHE_BUSY,  /* Ask again in the next turn. */
-    CACHE_WAITS, /* The same, but that turn need not come soon. */
-    CACHE_BLOCK, /* A load needs the next block, or a save has provided it. */
-    CACHE_COMPLETE,
-    CACHE_FAILED, /* The file is useless, or its index is gone. */
-};
 
 /* A load or a save. */
 struct cache_transfer {

@@ -21,11 +21,7 @@ static struct cache_transfer begin_graph_load(struct search_engine *engine)
 
 static enum cache_status step_graph_load(void *load)
 {
-    static const enum cache_status statuses[] = {[GRAPH_LOAD_BUSY] = CACHE_BUSY,
-                                                 [GRAPH_LOAD_NEEDS_BLOCK] = CACHE_BLOCK,
-                                                 [GRAPH_LOADED] = CACHE_COMPLETE,
-                                                 [GRAPH_REJECTED] = CACHE_FAILED};
-    return statuses[graph_load_step(load)];
+    return graph_load_step(load);
 }
 
 static size_t take_graph_block(void *load, struct slice bytes)
@@ -95,11 +91,7 @@ static struct cache_transfer begin_index_load(struct search_engine *engine)
 
 static enum cache_status step_index_load(void *load)
 {
-    static const enum cache_status statuses[] = {[LOAD_WAITS] = CACHE_WAITS,
-                                                 [LOAD_NEEDS_BLOCK] = CACHE_BLOCK,
-                                                 [LOAD_IS_COMPLETE] = CACHE_COMPLETE,
-                                                 [LOAD_IS_REJECTED] = CACHE_FAILED};
-    return statuses[index_load_status(load)];
+    return index_load_status(load);
 }
 
 static size_t take_index_block(void *load, struct slice bytes)
@@ -121,11 +113,7 @@ static struct cache_transfer begin_index_save(struct search_engine *engine, uint
 
 static enum cache_status next_index_block(void *save, struct buf *block)
 {
-    static const enum cache_status statuses[] = {[SAVE_WAITS] = CACHE_WAITS,
-                                                 [SAVE_HAS_BLOCK] = CACHE_BLOCK,
-                                                 [SAVE_IS_COMPLETE] = CACHE_COMPLETE,
-                                                 [SAVE_IS_CANCELLED] = CACHE_FAILED};
-    return statuses[index_save_next(save, block)];
+    return index_save_next(save, block);
 }
 
 static void end_index_save(void *save, bool is_stored)

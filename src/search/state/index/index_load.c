@@ -302,15 +302,15 @@ struct index_load *index_load_begin(struct search_engine *engine)
     return NULL;
 }
 
-enum index_load_status index_load_status(const struct index_load *load)
+enum cache_status index_load_status(const struct index_load *load)
 {
     if (load->is_rejected) {
-        return LOAD_IS_REJECTED;
+        return CACHE_FAILED;
     }
     if (load->has_all_blocks || load->index == NULL) {
-        return LOAD_IS_COMPLETE;
+        return CACHE_COMPLETE;
     }
-    return load->block.size == 0 ? LOAD_NEEDS_BLOCK : LOAD_WAITS;
+    return load->block.size == 0 ? CACHE_BLOCK : CACHE_WAITS;
 }
 
 void index_load_block(struct index_load *load, struct slice bytes)

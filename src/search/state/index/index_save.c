@@ -297,18 +297,18 @@ struct index_save *index_save_begin(struct search_engine *engine, uint64_t size_
     return save;
 }
 
-enum index_save_status index_save_next(struct index_save *save, struct buf *block)
+enum cache_status index_save_next(struct index_save *save, struct buf *block)
 {
     if (save->block.size == 0) {
-        return save->is_complete     ? SAVE_IS_COMPLETE
-               : save->index == NULL ? SAVE_IS_CANCELLED
-                                     : SAVE_WAITS;
+        return save->is_complete     ? CACHE_COMPLETE
+               : save->index == NULL ? CACHE_FAILED
+                                     : CACHE_WAITS;
     }
     const struct buf spare = *block;
     *block = save->block;
     save->block = spare;
     buf_clear(&save->block);
-    return SAVE_HAS_BLOCK;
+    return CACHE_BLOCK;
 }
 
 uint64_t index_save_identity(const struct index_save *save)

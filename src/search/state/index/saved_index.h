@@ -14,6 +14,7 @@
 #ifndef SEARCH_STATE_INDEX_SAVED_INDEX_H
 #define SEARCH_STATE_INDEX_SAVED_INDEX_H
 
+#include "search/state/cache_status.h"
 #include "search/state/index/record.h"
 
 struct search_engine;
@@ -38,10 +39,8 @@ uint64_t saved_index_stamp(const struct map *map, const struct item *item);
  * if there is none. Call it about twice a second, so that it can tell when writes have ended. */
 struct index_save *index_save_begin(struct search_engine *engine, uint64_t size_max);
 
-enum index_save_status { SAVE_WAITS, SAVE_HAS_BLOCK, SAVE_IS_COMPLETE, SAVE_IS_CANCELLED };
-
-/* With SAVE_HAS_BLOCK, it has replaced the content of `block`. */
-enum index_save_status index_save_next(struct index_save *save, struct buf *block);
+/* With CACHE_BLOCK, it has replaced the content of `block`. */
+enum cache_status index_save_next(struct index_save *save, struct buf *block);
 
 uint64_t index_save_identity(const struct index_save *save);
 void index_save_end(struct index_save *save, bool is_stored);
@@ -68,9 +67,7 @@ void index_save_cancel(struct index_save *save);
 /* Returns the load of an index that waits for its file, or NULL. */
 struct index_load *index_load_begin(struct search_engine *engine);
 
-enum index_load_status { LOAD_WAITS, LOAD_NEEDS_BLOCK, LOAD_IS_COMPLETE, LOAD_IS_REJECTED };
-
-enum index_load_status index_load_status(const struct index_load *load);
+enum cache_status index_load_status(const struct index_load *load);
 
 /* Takes the next SAVED_BLOCK_SIZE bytes of the file, or as many as could be read. */
 void index_load_block(struct index_load *load, struct slice bytes);

@@ -357,7 +357,7 @@ static void reject_slot(struct graph_transfer *load, uint32_t slot)
     advance(load, load->slot_count, ENDED);
 }
 
-enum graph_load_status graph_load_step(struct graph_transfer *load)
+enum cache_status graph_load_step(struct graph_transfer *load)
 {
     for (size_t i = 0; i < STEP_SLOTS; i++) {
         switch (load->phase) {
@@ -371,10 +371,10 @@ enum graph_load_status graph_load_step(struct graph_transfer *load)
             reject_slot(load, load->next);
             break;
         case ENDED:
-            return load->is_accepted ? GRAPH_LOADED : GRAPH_REJECTED;
+            return load->is_accepted ? CACHE_COMPLETE : CACHE_FAILED;
         default:
-            return GRAPH_LOAD_NEEDS_BLOCK;
+            return CACHE_BLOCK;
         }
     }
-    return GRAPH_LOAD_BUSY;
+    return CACHE_BUSY;
 }

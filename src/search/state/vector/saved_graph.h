@@ -7,6 +7,7 @@
 #define SEARCH_STATE_VECTOR_SAVED_GRAPH_H
 
 #include "base/limits.h"
+#include "search/state/cache_status.h"
 #include "search/state/vector/vector_index.h"
 
 enum {
@@ -33,10 +34,8 @@ void graph_save_forget(struct vector_pool *pool, uint64_t identity);
 /* Begins to load the graph of an index whose scan has ended. Returns NULL if no index waits. */
 struct graph_transfer *graph_load_begin(struct vector_pool *pool);
 
-enum graph_load_status { GRAPH_LOAD_BUSY, GRAPH_LOAD_NEEDS_BLOCK, GRAPH_LOADED, GRAPH_REJECTED };
-
-/* Does about a millisecond of work. After GRAPH_REJECTED, the index is linked from scratch. */
-enum graph_load_status graph_load_step(struct graph_transfer *load);
+/* Does about a millisecond of work. After CACHE_FAILED, the index is linked from scratch. */
+enum cache_status graph_load_step(struct graph_transfer *load);
 
 /* Takes the next GRAPH_BLOCK_SIZE_MAX bytes of the file, or as many as could be read. Returns how
  * many of them it has consumed. */

@@ -35,14 +35,14 @@ static struct buf build(struct corpus *corpus, uint32_t size)
 }
 
 /* Loads the file into a new index, with `changes` writes and a search after each step. */
-static enum graph_load_status reload(struct corpus *corpus, struct slice file, size_t changes)
+static enum cache_status reload(struct corpus *corpus, struct slice file, size_t changes)
 {
     corpus_reopen(corpus);
     struct graph_transfer *load = graph_load_begin(corpus->pool);
     assert_non_null(load);
-    enum graph_load_status status;
-    for (size_t at = 0; (status = graph_load_step(load)) < GRAPH_LOADED;) {
-        if (status == GRAPH_LOAD_NEEDS_BLOCK) {
+    enum cache_status status;
+    for (size_t at = 0; (status = graph_load_step(load)) < CACHE_COMPLETE;) {
+        if (status == CACHE_BLOCK) {
             const size_t size = least(file.size - at, GRAPH_BLOCK_SIZE_MAX);
             at += graph_load_block(load, slice_of(file.data + at, size));
         }
@@ -73,7 +73,7 @@ static void a_loaded_graph_needs_no_linking_and_no_saving(void **state)
     (void)state;
     struct corpus corpus;
     struct buf file = build(&corpus, 1000);
-    assert_int_equal(reload(&corpus, buf_slice(&file), 0), GRAPH_LOADED);
+    assert_int_equal(reload(&corpus, buf_slice(&file), 0), CACHE_COMPLETE);
     assert_in_range(vector_index_figures(corpus.index).unlinked, 0, 3);
     assert_null(graph_save_begin(corpus.pool, UINT64_MAX));
     expect_good_graph(&corpus);
@@ -89,7 +89,7 @@ static void a_stale_graph_serves_the_unchanged_vectors(void **state)
     for (uint32_t i = 0; i < corpus.size; i += 10) {
         corpus_change(&corpus, i, i % 20 == 0);
     }
-    assert_int_equal(reload(&corpus, buf_slice(&file), 20), GRAPH_LOADED);
+    assert_int_equal(reload(&corpus, buf_slice(&file), 20), CACHE_COMPLETE);
     assert_in_range(vector_index_figures(corpus.index).unlinked, 75, 400);
     expect_good_graph(&corpus);
     corpus_done(&corpus);
@@ -101,8 +101,8 @@ static void a_file_that_ends_in_a_later_block_leaves_no_links(void **state)
     (void)state;
     struct corpus corpus;
     struct buf file = build(&corpus, 4500);
-    assert_int_equal(reload(&corpus, buf_slice(&file), 20), GRAPH_LOADED);
-    assert_int_equal(reload(&corpus, slice_of(file.data, file.size - 1), 20), GRAPH_REJECTED);
+    assert_int_equal(reload(&corpus, buf_slice(&file), 20), CACHE_COMPLETE);
+    assert_int_equal(reload(&corpus, slice_of(file.data, file.size - 1), 20), CACHE_FAILED);
     const struct vector_figures figures = vector_index_figures(corpus.index);
     assert_int_equal(figures.unlinked, figures.count);
     expect_good_graph(&corpus);
@@ -116,17 +116,17 @@ static void damaged_files_and_those_of_other_indexes_are_rejected(void **state)
     struct corpus corpus;
     struct buf file = build(&corpus, 300);
     for (size_t at = 0; at < file.size; at += 1 + at / 4) {
-        assert_int_equal(reload(&corpus, slice_of(file.data, at), 0), GRAPH_REJECTED);
+        assert_int_equal(reload(&corpus, slice_of(file.data, at), 0), CACHE_FAILED);
         file.data[at] ^= 4;
-        assert_int_equal(reload(&corpus, buf_slice(&file), 0), GRAPH_REJECTED);
+        assert_int_equal(reload(&corpus, buf_slice(&file), 0), CACHE_FAILED);
         file.data[at] ^= 4;
     }
     corpus.options.metric = VECTOR_COSINE;
-    assert_int_equal(reload(&corpus, buf_slice(&file), 0), GRAPH_REJECTED);
+    assert_int_equal(reload(&corpus, buf_slice(&file), 0), CACHE_FAILED);
     corpus.options.metric = VECTOR_L2;
-    assert_int_equal(reload(&corpus, buf_slice(&file), 0), GRAPH_LOADED);
+    assert_int_equal(reload(&corpus, buf_slice(&file), 0), CACHE_COMPLETE);
     corpus_fill(&corpus);
-    assert_int_equal(reload(&corpus, buf_slice(&file), 0), GRAPH_REJECTED);
+    assert_int_equal(reload(&corpus, buf_slice(&file), 0), CACHE_FAILED);
     corpus_done(&corpus);
     buf_done(&file);
 }
