@@ -80,7 +80,7 @@ bool slice_take_word(struct slice *text, struct slice *ret_word)
         end++;
     }
     *ret_word = slice_of(text->data + begin, end - begin);
-    *text = slice_of(text->data + end, text->size - end);
+    *text = slice_after(*text, end);
     return end > begin;
 }
 

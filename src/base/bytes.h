@@ -55,6 +55,11 @@ static inline void slice_copy(void *to, struct slice bytes)
 
 bool slice_equal(struct slice a, struct slice b);
 
+static inline bool slice_equal_string(struct slice bytes, const char *string)
+{
+    return slice_equal(bytes, slice_of_string(string));
+}
+
 /* Compares unsigned bytes lexicographically. A prefix comes before the longer slice. Returns <0, 0
  * or >0. */
 int slice_compare(struct slice a, struct slice b);

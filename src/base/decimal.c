@@ -433,9 +433,9 @@ bool decimal_is_integer_text(struct slice integer, double number)
     const uint64_t digits = decimal_shortest(fabs(number), &exponent);
     (void)snprintf(text, sizeof text, "%s%" PRIu64 "%.*d", number < 0 ? "-" : "", digits, exponent,
                    0);
-    if (slice_equal(integer, slice_of_string(text))) {
+    if (slice_equal_string(integer, text)) {
         return true;
     }
     (void)snprintf(text, sizeof text, "%.0f", number);
-    return slice_equal(integer, slice_of_string(text));
+    return slice_equal_string(integer, text);
 }

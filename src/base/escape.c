@@ -17,7 +17,7 @@ void escape_text(struct slice bytes, struct buf *out)
     static const char digits[] = "0123456789abcdef";
     for (size_t at = 0; at < bytes.size;) {
         uint32_t character = 0;
-        size_t size = utf8_next(slice_of(bytes.data + at, bytes.size - at), &character);
+        size_t size = utf8_next(slice_after(bytes, at), &character);
         if (character == '\\') {
             buf_append(out, "\\\\", 2);
         } else if (size > 0 && is_printable(character)) {

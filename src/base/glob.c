@@ -115,7 +115,7 @@ static size_t find_states(struct slice pattern, uint8_t byte, uint64_t *stars, u
             continue;
         }
         bool matches = false;
-        at += match_element(slice_of(pattern.data + at, pattern.size - at), byte, &matches);
+        at += match_element(slice_after(pattern, at), byte, &matches);
         if (matches) {
             set_state(matching, state);
         }
@@ -225,10 +225,10 @@ struct slice glob_prefix(struct slice pattern)
 struct slice glob_take_literal(struct slice *pattern)
 {
     const struct slice literal = glob_prefix(*pattern);
-    const struct slice rest = slice_of(pattern->data + literal.size, pattern->size - literal.size);
+    const struct slice rest = slice_after(*pattern, literal.size);
     bool unused = false;
     const size_t size = rest.size == 0 ? 0 : match_element(rest, 0, &unused);
-    *pattern = slice_of(rest.data + size, rest.size - size);
+    *pattern = slice_after(rest, size);
     return literal;
 }
 

@@ -96,7 +96,7 @@ static bool take_digits(struct slice *text, uint64_t *ret_value, size_t *ret_cou
         count++;
     }
     const struct slice digits = slice_of(text->data, count);
-    *text = slice_of(text->data + count, text->size - count);
+    *text = slice_after(*text, count);
     *ret_count = count;
     return number_parse_digits(digits, ret_value);
 }
@@ -104,7 +104,7 @@ static bool take_digits(struct slice *text, uint64_t *ret_value, size_t *ret_cou
 static void skip_blanks(struct slice *text)
 {
     while (text->size > 0 && text->data[0] == ' ') {
-        *text = slice_of(text->data + 1, text->size - 1);
+        *text = slice_after(*text, 1);
     }
 }
 
@@ -120,7 +120,7 @@ static bool take_amount(struct slice *text, const struct unit *units, uint64_t *
         return false;
     }
     if (text->size > 0 && text->data[0] == '.') {
-        *text = slice_of(text->data + 1, text->size - 1);
+        *text = slice_after(*text, 1);
         if (!take_digits(text, &fraction, &count) || count > FRACTION_DIGITS_MAX) {
             return false;
         }
@@ -143,7 +143,7 @@ static bool take_amount(struct slice *text, const struct unit *units, uint64_t *
         return false;
     }
     if (size > 0) {
-        *text = slice_of(name.data + size, name.size - size);
+        *text = slice_after(name, size);
     }
     /* A fraction is below 10^9, and so is every factor below 2^40 / 10^3: nothing overflows. */
     const uint64_t part = factor / scale * fraction + factor % scale * fraction / scale;

@@ -27,7 +27,7 @@ bool stand_in_is_switch(struct slice text)
 
 static bool has_at(struct slice text, size_t at, const char *part)
 {
-    return slice_has_prefix(slice_of(text.data + at, text.size - at), slice_of_string(part));
+    return slice_has_prefix(slice_after(text, at), slice_of_string(part));
 }
 
 static bool is_in(struct slice text, size_t at, const char *characters)
@@ -62,7 +62,7 @@ bool stand_in_is_placeholder(struct slice text)
 bool stand_in_has_placeholder(struct slice text)
 {
     for (size_t at = 0; at < text.size; at++) {
-        if (placeholder_size(slice_of(text.data + at, text.size - at)) > 0) {
+        if (placeholder_size(slice_after(text, at)) > 0) {
             return true;
         }
     }

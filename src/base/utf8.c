@@ -44,7 +44,7 @@ bool utf8_is_valid(struct slice bytes)
 {
     for (size_t at = 0; at < bytes.size;) {
         uint32_t character;
-        size_t size = utf8_next(slice_of(bytes.data + at, bytes.size - at), &character);
+        size_t size = utf8_next(slice_after(bytes, at), &character);
         if (size == 0) {
             return false;
         }
@@ -58,7 +58,7 @@ void utf8_put_json_string(struct slice text, struct buf *out)
     buf_put_u8(out, '"');
     for (size_t at = 0; at < text.size;) {
         uint32_t character = 0;
-        size_t size = utf8_next(slice_of(text.data + at, text.size - at), &character);
+        size_t size = utf8_next(slice_after(text, at), &character);
         if (size == 0) {
             buf_append(out, "\\ufffd", 6);
         } else if (character < ' ' || character == '"' || character == '\\') {

@@ -102,9 +102,7 @@ static enum etcd_error refusal(const struct front *front, const struct call_head
 static struct slice without_scheme(struct slice token)
 {
     const struct slice scheme = slice_of_string("Bearer ");
-    return slice_has_prefix(token, scheme)
-               ? slice_of(token.data + scheme.size, token.size - scheme.size)
-               : token;
+    return slice_has_prefix(token, scheme) ? slice_after(token, scheme.size) : token;
 }
 
 struct etcd_call *call_open(struct client_connection *connection, const struct call_head *head,

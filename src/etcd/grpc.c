@@ -82,8 +82,7 @@ static size_t take(struct http2_stream *http2, struct slice bytes)
     size_t at = 0;
     while (stream->call != NULL && !http2->waits_for_room && at < bytes.size) {
         struct slice message = {0};
-        const enum grpc_found found =
-            grpc_find_message(slice_of(bytes.data + at, bytes.size - at), size_max, &message);
+        const enum grpc_found found = grpc_find_message(slice_after(bytes, at), size_max, &message);
         if (found == GRPC_FOUND_PART) {
             break;
         }

@@ -70,7 +70,7 @@ static int on_protocols_offered(SSL *session, const unsigned char **ret_name,
         for (struct reader names = reader_of(slice_of(offer, size));
              names.left > 0 && !names.failed;) {
             const struct slice offered = reader_bytes(&names, reader_u8(&names));
-            if (slice_equal(offered, slice_of_string(*name))) {
+            if (slice_equal_string(offered, *name)) {
                 *ret_name = offered.data;
                 *ret_size = (unsigned char)offered.size;
                 return SSL_TLSEXT_ERR_OK;

@@ -178,11 +178,6 @@ static bool find(struct slice text, const char *part, size_t *ret_at)
 
 enum { DASHES = 5 }; /* at both ends of the lines around a block */
 
-static struct slice skip(struct slice text, size_t size)
-{
-    return slice_of(text.data + size, text.size - size);
-}
-
 /* Whether the text ends in the middle of a line that begins a block. */
 static bool is_cut_off(struct slice text, const char *begin)
 {
@@ -203,25 +198,25 @@ static int next_block(struct slice *text, struct block *ret_block)
     if (!find(*text, begin, &at)) {
         return is_cut_off(*text, begin) ? -1 : 0;
     }
-    *text = skip(*text, at + strlen(begin));
+    *text = slice_after(*text, at + strlen(begin));
     if (!find(*text, "-----", &at)) {
         return -1;
     }
     ret_block->label = slice_of(text->data, at);
-    *text = skip(*text, at + DASHES);
+    *text = slice_after(*text, at + DASHES);
     if (!find(*text, end, &at)) {
         return -1;
     }
     ret_block->body = slice_of(text->data, at);
-    *text = skip(*text, at + strlen(end));
+    *text = slice_after(*text, at + strlen(end));
     if (find(ret_block->body, begin, &at) || !slice_has_prefix(*text, ret_block->label)) {
         return -1;
     }
-    *text = skip(*text, ret_block->label.size);
+    *text = slice_after(*text, ret_block->label.size);
     if (!slice_has_prefix(*text, slice_of_string("-----"))) {
         return -1;
     }
-    *text = skip(*text, DASHES);
+    *text = slice_after(*text, DASHES);
     return 1;
 }
 

@@ -102,7 +102,7 @@ int batch_check(const struct batch *batch, struct slice entries)
     for (uint64_t i = 0; i < batch->count; i++) {
         struct entry entry;
         size_t size;
-        struct slice rest = slice_of(entries.data + at, entries.size - at);
+        struct slice rest = slice_after(entries, at);
         if (entry_decode(rest, &entry, &size) != 0 || entry.index != batch->first_index + i) {
             return KV_ERR_CHECKSUM;
         }

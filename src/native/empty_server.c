@@ -20,7 +20,7 @@ static const char *check_login(const struct client_connection *connection,
         request->user.size == 0 ? slice_of_string(user_default_name) : request->user;
     char hash[PASSWORD_HASH_SIZE + 1];
     password_hash(request->password, hash);
-    return slice_equal(user, slice_of_string(name)) && strcmp(hash, rule + strlen("#")) == 0
+    return slice_equal_string(user, name) && strcmp(hash, rule + strlen("#")) == 0
                ? NULL
                : "the login is not the one in the server's options";
 }

@@ -518,7 +518,7 @@ static int take(struct client_connection *connection, struct slice bytes)
     }
     const size_t skipped = native->skipped < bytes.size ? (size_t)native->skipped : bytes.size;
     native->skipped -= skipped;
-    bytes = slice_of(bytes.data + skipped, bytes.size - skipped);
+    bytes = slice_after(bytes, skipped);
     int result = frame_reader_push(&native->reader, bytes, take_frame, connection);
     if (result == 0 && connection->must_log_in && native->reader.unread.size > STRANGER_FRAME_MAX) {
         result = refuse_large_frame(connection);

@@ -233,7 +233,7 @@ static size_t execute_bytes(struct client_connection *connection, struct slice b
             continue_later(connection);
             break;
         }
-        used += redis_fill_batch(connection, slice_of(bytes.data + used, bytes.size - used));
+        used += redis_fill_batch(connection, slice_after(bytes, used));
         if (pipeline_batch_is_empty(&redis->batch) || redis->wait != NULL) {
             break;
         }
@@ -301,7 +301,7 @@ static void take_bytes(struct client_connection *connection, struct slice bytes)
     if (redis->received.size == 0) {
         size_t used = execute_bytes(connection, bytes);
         if (used < bytes.size) {
-            keep_bytes(connection, slice_of(bytes.data + used, bytes.size - used));
+            keep_bytes(connection, slice_after(bytes, used));
         }
     } else {
         buf_append_slice(&redis->received, bytes);
@@ -386,8 +386,7 @@ static void turn_away(struct client_connection *connection, struct slice bytes,
     const bool may_seek_sentinel =
         resp_decode(&redis_of(connection)->decoder, bytes, &request, &size) == 0 &&
         request.count > 0 &&
-        (argument_is(&request, 0, "sentinel") ||
-         slice_equal(request.arguments[0], slice_of_string("auth")));
+        (argument_is(&request, 0, "sentinel") || slice_equal_string(request.arguments[0], "auth"));
     if (!may_seek_sentinel) {
         buf_print(send_buffer_begin(&connection->out), "-LOADING %s\r\n", sentence);
         connection_reply_end(connection);

@@ -471,7 +471,7 @@ size_t redis_fill_batch(struct client_connection *connection, struct slice bytes
     }
     int err = 0;
     while (used < bytes.size) {
-        const struct slice rest = slice_of(bytes.data + used, bytes.size - used);
+        const struct slice rest = slice_after(bytes, used);
         if (is_batch_complete(redis, rest)) {
             break;
         }
@@ -501,7 +501,7 @@ size_t redis_fill_batch(struct client_connection *connection, struct slice bytes
         }
     }
     if (used > 0 && (used == bytes.size || err == KV_ERR_INCOMPLETE) &&
-        !is_batch_complete(redis, slice_of(bytes.data + used, bytes.size - used))) {
+        !is_batch_complete(redis, slice_after(bytes, used))) {
         redis_gather(connection, bytes.size - used);
     }
     return used;

@@ -59,8 +59,7 @@ static void count_request(struct writing *writing, const struct redis_request *r
         outcome = request->is_rejected || is_refused ? COMMAND_REJECTED : COMMAND_FAILED;
         const struct slice error = slice_of(out->data + begin, out->size - begin);
         struct client_connection *connection = writing->answered.connection;
-        server_stats_add_errors(&connection->front->redis->stats,
-                                slice_of(error.data + 1, error.size - 1), 1);
+        server_stats_add_errors(&connection->front->redis->stats, slice_after(error, 1), 1);
         if (request->form.row != NULL && (request->form.row->traits & USES_USER) != 0) {
             HOOKS_CALL(connection->front, failed, connection, request, error)
         }

@@ -24,11 +24,11 @@ void sentinel_note_name(struct sentinel *sentinel, struct slice name)
     const bool is_usual = name.size > 0 && name.size < MASTER_NAME_SIZE &&
                           memchr(name.data, ' ', name.size) == NULL &&
                           memchr(name.data, '\0', name.size) == NULL;
-    if (!is_usual || slice_equal(name, slice_of_string(MASTER_NAME_USUAL))) {
+    if (!is_usual || slice_equal_string(name, MASTER_NAME_USUAL)) {
         return;
     }
     for (size_t i = 0; i < MASTER_NAMES_MAX; i++) {
-        if (slice_equal(name, slice_of_string(sentinel->names[i]))) {
+        if (slice_equal_string(name, sentinel->names[i])) {
             return;
         }
     }
@@ -114,7 +114,7 @@ static uint64_t take_number(struct slice *version)
 static bool may_look_for_sentinel(const struct redis_connection *redis)
 {
     if (redis->row_before == NULL || redis_id(redis->row_before) != REDIS_CLIENT_SETINFO ||
-        !slice_equal(buf_slice(&redis->library), slice_of_string("redis-rs"))) {
+        !slice_equal_string(buf_slice(&redis->library), "redis-rs")) {
         return false;
     }
     struct slice version = buf_slice(&redis->library_version);

@@ -181,7 +181,7 @@ size_t exchange_take(struct exchange *exchange, struct slice text)
 {
     size_t used = 0;
     while (exchange->call != NULL && used < text.size) {
-        const struct slice rest = slice_of(text.data + used, text.size - used);
+        const struct slice rest = slice_after(text, used);
         exchange->waits_for_room = !call_takes_message(exchange->call);
         if (exchange->waits_for_room) {
             break;

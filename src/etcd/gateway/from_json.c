@@ -247,7 +247,7 @@ static bool parse_scalar(const struct schema_field *field, struct slice text, ui
         return *ret_value != 0 || slice_is_word(text, "false");
     }
     for (uint64_t i = 0; field->type == FIELD_ENUM && field->values[i] != NULL; i++) {
-        if (slice_equal(text, slice_of_string(field->values[i]))) {
+        if (slice_equal_string(text, field->values[i])) {
             *ret_value = i;
             return true;
         }

@@ -9,11 +9,6 @@
 
 #include <stdio.h>
 
-static bool is(struct slice text, const char *word)
-{
-    return slice_equal(text, slice_of_string(word));
-}
-
 /* Whether the query has "name=value"; with an empty value, also just "name". */
 static bool has_parameter(struct slice query, const char *name, const char *value)
 {
@@ -24,7 +19,8 @@ static bool has_parameter(struct slice query, const char *name, const char *valu
             end++;
         }
         const struct slice parameter = slice_of(query.data + at, end - at);
-        if (is(parameter, wanted) || (value[0] == '\0' && is(parameter, name))) {
+        if (slice_equal_string(parameter, wanted) ||
+            (value[0] == '\0' && slice_equal_string(parameter, name))) {
             return true;
         }
     }
@@ -88,12 +84,13 @@ static bool write_checks(struct front *front, const struct http_request *request
         {"non_learner", is_voter ? NULL : "not supported for learner"},
     };
     const size_t count = is_live ? 1 : sizeof checks / sizeof checks[0];
-    bool is_known = is(request->path, base);
+    bool is_known = slice_equal_string(request->path, base);
     for (size_t i = 0; i < count; i++) {
         char path[64];
         (void)snprintf(path, sizeof path, "%s/%s", base, checks[i].name);
-        is_known = is_known || is(request->path, path);
-        if ((!is(request->path, base) && !is(request->path, path)) ||
+        is_known = is_known || slice_equal_string(request->path, path);
+        if ((!slice_equal_string(request->path, base) &&
+             !slice_equal_string(request->path, path)) ||
             has_parameter(request->query, "exclude", checks[i].name)) {
             continue;
         }
@@ -135,17 +132,17 @@ bool gateway_page_write(const struct client_connection *connection,
 {
     struct front *front = connection->front;
     *ret_page = (struct http_page){.status = 200, .type = "application/json"};
-    if (is(request->path, "/version")) {
+    if (slice_equal_string(request->path, "/version")) {
         buf_print(&ret_page->body,
                   "{\"etcdserver\":\"%s\",\"etcdcluster\":\"%s\",\"storage\":\"%s\"}", ETCD_VERSION,
                   ETCD_CLUSTER_VERSION, ETCD_CLUSTER_VERSION);
         return true;
     }
-    if (is(request->path, "/health")) {
+    if (slice_equal_string(request->path, "/health")) {
         write_health(front, request->query, ret_page);
         return true;
     }
-    if (is(request->path, "/metrics")) {
+    if (slice_equal_string(request->path, "/metrics")) {
         write_metrics(connection, request, ret_page);
         return true;
     }

@@ -433,7 +433,7 @@ const struct schema_route *schema_route_at(struct slice path)
         }
         const struct slice rest = slice_of(path.data + prefix.size, path.size - prefix.size);
         for (const struct schema_route *route = schema_routes; route->path != NULL; route++) {
-            if (slice_equal(rest, slice_of_string(route->path))) {
+            if (slice_equal_string(rest, route->path)) {
                 return route;
             }
         }

@@ -109,7 +109,7 @@ static void send_handshake(struct client_connection *connection, const struct ht
 struct websocket *websocket_accept(struct exchange *exchange, const struct http_request *request)
 {
     struct response *response = &exchange->response;
-    if (!slice_equal(request->websocket.version, slice_of_string("13"))) {
+    if (!slice_equal_string(request->websocket.version, "13")) {
         response_error(response, 426, CALL_INVALID_ARGUMENT,
                        "a WebSocket needs the header Sec-WebSocket-Version: 13");
         return NULL;

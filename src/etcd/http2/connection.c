@@ -90,7 +90,7 @@ struct slice http2_header(const struct http2_headers *headers, enum http2_header
 bool http2_header_is(const struct http2_headers *headers, enum http2_header header,
                      const char *text)
 {
-    return slice_equal(http2_header(headers, header), slice_of_string(text));
+    return slice_equal_string(http2_header(headers, header), text);
 }
 
 struct slice http2_either_header(const struct http2_headers *headers, enum http2_header first,

@@ -127,7 +127,7 @@ void http2_stream_receive(struct http2_stream *stream, struct slice bytes)
 {
     stream->unacknowledged += bytes.size;
     const size_t used = stream->in.size == 0 ? hand_over(stream, bytes) : 0;
-    keep(stream, slice_of(bytes.data + used, bytes.size - used));
+    keep(stream, slice_after(bytes, used));
     if (!stream->is_finished) {
         hand_over_kept(stream);
     } else {

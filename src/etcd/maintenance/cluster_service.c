@@ -197,7 +197,7 @@ static bool take_address(struct slice request, uint32_t number, char ret_address
     for (size_t i = 0; i < sizeof schemes / sizeof schemes[0] && count == 1; i++) {
         const struct slice scheme = slice_of_string(schemes[i]);
         if (slice_has_prefix(url, scheme)) {
-            const struct slice address = slice_of(url.data + scheme.size, url.size - scheme.size);
+            const struct slice address = slice_after(url, scheme.size);
             return membership_address_decode(address, ret_address) == 0;
         }
     }

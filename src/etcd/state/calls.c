@@ -111,7 +111,7 @@ struct etcd_reply etcd_reply_decode(struct slice data)
     return (struct etcd_reply){
         .error = (enum etcd_error)data.data[AT_ERROR],
         .revision = (int64_t)get_u64(data.data + AT_REVISION),
-        .fields = slice_of(data.data + AT_FIELDS, data.size - AT_FIELDS),
+        .fields = slice_after(data, AT_FIELDS),
     };
 }
 

@@ -168,7 +168,7 @@ static uint64_t find_target(const struct failover *failover, const struct member
                             size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        if (slice_equal(failover->host, slice_of_string(replicas[i].host)) &&
+        if (slice_equal_string(failover->host, replicas[i].host) &&
             failover->port == replicas[i].port) {
             return replicas[i].id;
         }

@@ -209,7 +209,7 @@ static bool is_current(const struct parameter *parameter, struct slice value, co
     uint64_t bytes = 0;
     uint64_t current_bytes = 0;
     if (parameter->refusal == NULL) {
-        return slice_equal(value, slice_of_string(current));
+        return slice_equal_string(value, current);
     }
     return access_is_same_word(value, slice_of_string(current)) ||
            (setting_parse_memory(value, &bytes) &&

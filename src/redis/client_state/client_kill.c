@@ -80,7 +80,7 @@ static bool read_filter(const struct handler_call *call, struct filter *filter)
 
 static bool is_text(const struct slice *wanted, const char *text)
 {
-    return slice_equal(*wanted, slice_of_string(text));
+    return slice_equal_string(*wanted, text);
 }
 
 static bool fits(const struct filter *filter, const struct client_connection *client)

@@ -65,7 +65,7 @@ void replica_read_declaration(const struct replica *replica, struct buf *out)
     name_record(replica, wanted);
     buf_append(&name, wanted, strlen(wanted) - 1);
     while (map != NULL && !is_found && link_next_record(map, "", &name, out)) {
-        is_found = slice_equal(buf_slice(&name), slice_of_string(wanted));
+        is_found = slice_equal_string(buf_slice(&name), wanted);
     }
     if (!is_found) {
         buf_clear(out);

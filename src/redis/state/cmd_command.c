@@ -436,7 +436,7 @@ static bool passes(const struct command_row *row, const struct resp_request *req
     }
     const char *module = module_of_group(row->group);
     return !has_filter(request, "module") ||
-           (module != NULL && slice_equal(request->arguments[4], slice_of_string(module)));
+           (module != NULL && slice_equal_string(request->arguments[4], module));
 }
 
 /* COMMAND LIST. Unlike COMMAND INFO, the list includes subcommands. */

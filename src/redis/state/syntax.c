@@ -163,8 +163,8 @@ static void put_arguments(const char *text, const struct resp_writer *writer);
 static void put_argument(const struct syntax_argument *argument, const struct resp_writer *writer)
 {
     struct slice type = syntax_type(argument);
-    const bool is_pattern = slice_equal(type, slice_of_string("keys"));
-    bool is_key = is_pattern || slice_equal(type, slice_of_string("key"));
+    const bool is_pattern = slice_equal_string(type, "keys");
+    bool is_key = is_pattern || slice_equal_string(type, "key");
     bool has_token = argument->token.size > 0;
     size_t flags = (size_t)argument->is_optional + argument->is_multiple + argument->repeats_token;
     size_t fields = 2;

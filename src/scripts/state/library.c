@@ -18,7 +18,7 @@ static bool read_name(struct slice argument, struct slice *ret_name)
     enum { PREFIX_SIZE = 5 };
     const bool is_name = slice_starts_with_word(argument, "name=");
     if (is_name) {
-        *ret_name = slice_of(argument.data + PREFIX_SIZE, argument.size - PREFIX_SIZE);
+        *ret_name = slice_after(argument, PREFIX_SIZE);
     }
     return is_name;
 }

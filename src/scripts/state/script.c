@@ -77,7 +77,7 @@ bool script_header_read(struct slice text, const struct resp_writer *writer,
     struct slice line = cut(&text, '\n');
     ret_header->size = line.size;
     const struct slice engine = cut(&line, ' ');
-    if (!slice_equal(engine, slice_of_string("#!lua"))) {
+    if (!slice_equal_string(engine, "#!lua")) {
         return fail(writer, "Unexpected engine in script shebang", engine);
     }
     while (line.size > 0) {
@@ -89,7 +89,7 @@ bool script_header_read(struct slice text, const struct resp_writer *writer,
             return fail(writer, "Unknown lua shebang option", part);
         }
         const size_t skipped = sizeof option - 1;
-        if (!read_flags(slice_of(part.data + skipped, part.size - skipped), writer, ret_header)) {
+        if (!read_flags(slice_after(part, skipped), writer, ret_header)) {
             return false;
         }
     }

@@ -91,7 +91,7 @@ bool script_cache_find(struct script_cache *cache, struct slice digest, struct s
     if (!lru_cache_find(&cache->texts, slice_of(lowered, sizeof lowered), &value)) {
         return false;
     }
-    *ret_text = slice_of(value.data + 1, value.size - 1);
+    *ret_text = slice_after(value, 1);
     return true;
 }
 

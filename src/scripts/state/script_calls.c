@@ -33,7 +33,7 @@ void script_calls_add(struct script_calls *calls, const struct command_row *row,
     if (reply.size > 0 && reply.data[0] == '-') {
         call.outcome = is_rejected ? COMMAND_REJECTED : COMMAND_FAILED;
         call.error_count = 1;
-        copy_kind(slice_of(reply.data + 1, reply.size - 1), call.error);
+        copy_kind(slice_after(reply, 1), call.error);
     }
     struct script_call *same = record_at(calls, 0);
     for (size_t i = 1; same != NULL && i < LOOKED_MAX; i++) {

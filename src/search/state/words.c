@@ -67,8 +67,7 @@ void words_lowercase(struct slice text, struct buf *out)
         while (at < end) {
             const uint8_t byte = text.data[at];
             uint32_t character = 0;
-            const size_t size =
-                byte < 0x80 ? 0 : utf8_next(slice_of(text.data + at, text.size - at), &character);
+            const size_t size = byte < 0x80 ? 0 : utf8_next(slice_after(text, at), &character);
             if (size == 0) {
                 *to++ = byte >= 'A' && byte <= 'Z' ? byte | 0x20 : byte;
                 at++;
@@ -139,7 +138,7 @@ static struct character character_at(struct slice text, size_t at, bool ascii_se
             is_word_byte(text.data[at]) || !ascii_separates ? LETTER : SEPARATOR, 1};
     }
     uint32_t code = 0;
-    const size_t size = utf8_next(slice_of(text.data + at, text.size - at), &code);
+    const size_t size = utf8_next(slice_after(text, at), &code);
     return size == 0 ? (struct character){LETTER, 1} : (struct character){class_of(code), size};
 }
 
@@ -190,7 +189,7 @@ static bool take_word(struct slice *rest, bool ascii_separates, struct buf *word
     } else if (first.size > 0) {
         next = end = take_letters(text, begin, ascii_separates, word);
     }
-    *rest = next == 0 ? text : slice_of(text.data + next, text.size - next);
+    *rest = next == 0 ? text : slice_after(text, next);
     if (first.size > 0) {
         *ret_original = slice_of(text.data + begin, end - begin);
     }
@@ -246,7 +245,7 @@ bool tags_take(struct slice *text, uint8_t separator, struct slice *ret_tag)
     struct slice tag = end == NULL ? *text : slice_of(text->data, (size_t)(end - text->data));
     *text = end == NULL ? slice_of(NULL, 0) : slice_of(end + 1, text->size - tag.size - 1);
     while (separator != 0 && tag.size > 0 && ascii_is_space(tag.data[0])) {
-        tag = slice_of(tag.data + 1, tag.size - 1);
+        tag = slice_after(tag, 1);
     }
     while (separator != 0 && tag.size > 0 && ascii_is_space(tag.data[tag.size - 1])) {
         tag.size--;

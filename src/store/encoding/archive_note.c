@@ -15,7 +15,7 @@ void archive_note_fields(struct codec *codec, struct archive_note *note)
     codec_sized(codec, &place);
     if (codec->out == NULL) {
         text_copy_printable(note->place, sizeof note->place, place);
-        codec_require(codec, slice_equal(place, slice_of_string(note->place)));
+        codec_require(codec, slice_equal_string(place, note->place));
     }
     codec_u64(codec, &note->chain);
     codec_u64(codec, &note->every_ms);

@@ -67,7 +67,7 @@ static inline bool command_decode_plain(struct slice bytes, struct slice *ret_ke
         *ret_value = slice_of(NULL, 0);
     } else if (kind == PLAIN_PUT && value_offset <= bytes.size &&
                get_u32(bytes.data + key_end) == bytes.size - value_offset) {
-        *ret_value = slice_of(bytes.data + value_offset, bytes.size - value_offset);
+        *ret_value = slice_after(bytes, value_offset);
     } else {
         return false;
     }

@@ -86,7 +86,7 @@ static bool find_user(const struct accounts *accounts, struct slice name,
                       char room[INITIAL_RULES_SIZE], struct stored_user *ret_user)
 {
     const struct administrator *admin = &accounts->initial_admin;
-    if (items_count(&accounts->stored) > 0 || !slice_equal(name, slice_of_string(admin->name))) {
+    if (items_count(&accounts->stored) > 0 || !slice_equal_string(name, admin->name)) {
         return user_find(&accounts->stored, name, ret_user);
     }
     (void)snprintf(room, INITIAL_RULES_SIZE, "on %s ~* &* +@all", admin->password);

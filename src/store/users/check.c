@@ -207,7 +207,7 @@ static bool is_of_sentinel(struct slice name)
         "[-+]sdown",          "[-+]odown",
     };
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        if (slice_equal(name, slice_of_string(names[i]))) {
+        if (slice_equal_string(name, names[i])) {
             return true;
         }
     }
@@ -298,8 +298,7 @@ static bool covers(struct slice patterns, struct slice prefix, unsigned use)
         const unsigned permissions = reader_u8(&keys);
         const struct slice pattern = reader_sized(&keys);
         const struct slice literal = glob_prefix(pattern);
-        const struct slice rest =
-            slice_of(pattern.data + literal.size, pattern.size - literal.size);
+        const struct slice rest = slice_after(pattern, literal.size);
         if ((permissions & use) == use && slice_is_word(rest, "*") &&
             slice_has_prefix(prefix, literal)) {
             return true;

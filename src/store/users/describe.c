@@ -106,7 +106,7 @@ static bool has_foreign_rule(const struct selector *selector)
 {
     for (struct reader rules = reader_of(buf_slice(&selector->commands)); rules.left > 0;) {
         const struct slice rule = reader_sized(&rules);
-        if (access_is_foreign(slice_of(rule.data + 1, rule.size - 1))) {
+        if (access_is_foreign(slice_after(rule, 1))) {
             return true;
         }
     }

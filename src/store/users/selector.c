@@ -32,11 +32,6 @@ bool access_has_blanks(struct slice text)
     return false;
 }
 
-static struct slice behind(struct slice text, size_t size)
-{
-    return slice_of(text.data + size, text.size - size);
-}
-
 /* ---- keys ---- */
 
 /* Reads "~", "%R~", "%W~" or "%RW~". Returns the bytes before the pattern, or 0. */
@@ -67,7 +62,7 @@ static enum access_error add_key(struct selector *selector, struct slice rule)
         return ACCESS_HAS_ALL_KEYS;
     }
     const size_t size = read_permissions(rule, &permissions);
-    const struct slice pattern = behind(rule, size);
+    const struct slice pattern = slice_after(rule, size);
     if (size == 0 || access_has_blanks(pattern)) {
         return ACCESS_SYNTAX;
     }
@@ -108,7 +103,7 @@ void selector_put_keys(const struct selector *selector, struct buf *out)
 
 static enum access_error add_channel(struct selector *selector, struct slice rule)
 {
-    const struct slice pattern = behind(rule, 1);
+    const struct slice pattern = slice_after(rule, 1);
     if (selector->has_all_channels) {
         return ACCESS_HAS_ALL_CHANNELS;
     }
@@ -159,7 +154,7 @@ static void note_rule(struct selector *selector, struct slice rule)
     while (rules.left > 0) {
         const size_t at = selector->commands.size - rules.left;
         const struct slice before = reader_sized(&rules);
-        if (access_is_same_word(behind(before, 1), behind(rule, 1))) {
+        if (access_is_same_word(slice_after(before, 1), slice_after(rule, 1))) {
             memmove(selector->commands.data + at, rules.at, rules.left);
             selector->commands.size = at + rules.left;
             break;
@@ -229,7 +224,7 @@ static enum access_error allow_part(struct selector *selector,
                                     size_t bar)
 {
     const int command = access_command_named(commands, slice_of(name.data, bar));
-    const struct slice argument = behind(name, bar + 1);
+    const struct slice argument = slice_after(name, bar + 1);
     if (command == ACCESS_NONE) {
         return ACCESS_UNKNOWN_COMMAND;
     }
@@ -257,12 +252,12 @@ static enum access_error change_set(struct selector *selector, struct slice rule
 {
     CHECK(rule.size > 0 && rule.data != NULL);
     const bool is_allowed = rule.data[0] == '+';
-    const struct slice name = behind(rule, 1);
+    const struct slice name = slice_after(rule, 1);
     if (access_is_foreign(name)) {
         return ACCESS_OK;
     }
     if (name.size > 0 && name.data[0] == '@') {
-        const int category = access_category_named(behind(name, 1));
+        const int category = access_category_named(slice_after(name, 1));
         if (category == ACCESS_NONE) {
             return ACCESS_UNKNOWN_COMMAND;
         }

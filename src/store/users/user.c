@@ -118,7 +118,7 @@ static size_t find_password(const struct user *user, struct slice hash)
 
 static enum access_error change_password(struct user *user, struct slice rule)
 {
-    const struct slice hash = slice_of(rule.data + 1, rule.size - 1);
+    const struct slice hash = slice_after(rule, 1);
     if (!is_hash(hash)) {
         return ACCESS_BAD_HASH;
     }
@@ -265,9 +265,9 @@ struct user *user_from_text(struct slice rules)
         if (rules.data[0] == '(') {
             const size_t end = find_end(rules);
             (void)user_apply(user, slice_of(rules.data, end), NULL);
-            rules = slice_of(rules.data + end, rules.size - end);
+            rules = slice_after(rules, end);
         } else if (rules.data[0] == ' ') {
-            rules = slice_of(rules.data + 1, rules.size - 1);
+            rules = slice_after(rules, 1);
         } else {
             struct slice word;
             (void)slice_take_word(&rules, &word);
@@ -298,7 +298,7 @@ static void put_rule(struct slice rule, struct buf *out)
     }
     char text[PASSWORD_HASH_SIZE + 2];
     text[0] = kind == '>' ? '#' : '!';
-    password_hash(slice_of(rule.data + 1, rule.size - 1), text + 1);
+    password_hash(slice_after(rule, 1), text + 1);
     buf_put_sized(out, slice_of(text, PASSWORD_HASH_SIZE + 1));
 }
 
@@ -386,8 +386,8 @@ const char *administrator_parse(struct slice text, struct administrator *ret_adm
     if (hash_at == 0) {
         return "expected NAME:HASH, a user name and the SHA-256 of its password";
     }
-    return administrator_of(slice_of(text.data, hash_at - 1),
-                            slice_of(text.data + hash_at, text.size - hash_at), ret_administrator);
+    return administrator_of(slice_of(text.data, hash_at - 1), slice_after(text, hash_at),
+                            ret_administrator);
 }
 
 void administrator_put_rules(const struct administrator *administrator, struct buf *out)

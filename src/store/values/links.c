@@ -39,7 +39,7 @@ static bool decode(const struct item *item, struct source_link *link)
     link_set_text(link->phase, reader_sized(&reader));
     link_set_text(link->error, reader_sized(&reader));
     return !reader.failed && item->type == TYPE_STRING &&
-           slice_equal(name_of(item), slice_of_string(link->name)) &&
+           slice_equal_string(name_of(item), link->name) &&
            (link->keyspace == FOLLOWED_REDIS || link->keyspace == FOLLOWED_ETCD);
 }
 

@@ -79,7 +79,7 @@ bool setting_parse_memory(struct slice text, uint64_t *ret_bytes)
         digits++;
     }
     const bool is_valid = number_parse_digits(slice_of(text.data, digits), &number);
-    const struct slice unit = slice_of(text.data + digits, text.size - digits);
+    const struct slice unit = slice_after(text, digits);
     for (size_t i = 0; i < sizeof units / sizeof units[0] && is_valid; i++) {
         if (slice_is_word(unit, units[i].name) && number <= UINT64_MAX / units[i].factor) {
             *ret_bytes = number * units[i].factor;
@@ -195,7 +195,7 @@ bool setting_is_configured(const struct map *map, const char *name, const char *
     struct item room;
     const struct item *item =
         map_find_stored(map, SETTINGS_DATABASE, configured_key(name, key), &room);
-    return item != NULL && slice_equal(item->value, slice_of_string(value));
+    return item != NULL && slice_equal_string(item->value, value);
 }
 
 void setting_note_configured(struct map *map, const char *name, const char *value)
@@ -214,7 +214,7 @@ bool setting_item_is_valid(struct slice key, struct slice value)
     if (slice_has_prefix(key, slice_of_string(configured_prefix))) {
         return key.size < SETTING_SIZE_MAX && value.size < SETTING_SIZE_MAX;
     }
-    return id != SETTINGS && slice_equal(key, slice_of_string(rows[id].name)) &&
+    return id != SETTINGS && slice_equal_string(key, rows[id].name) &&
            setting_parse(id, value, &setting, problem);
 }
 

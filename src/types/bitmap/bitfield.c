@@ -54,7 +54,7 @@ static bool parse_type(struct store *store, struct slice word, struct field_requ
 static bool parse_offset(struct store *store, struct slice word, struct field_request *request)
 {
     const bool is_index = word.size > 0 && word.data[0] == '#';
-    const struct slice digits = is_index ? slice_of(word.data + 1, word.size - 1) : word;
+    const struct slice digits = is_index ? slice_after(word, 1) : word;
     const int64_t unit = is_index ? request->width : 1;
     int64_t offset = 0;
     if (!number_parse(digits, &offset) || offset < 0 ||

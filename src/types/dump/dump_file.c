@@ -308,8 +308,7 @@ void dump_file_add_losses(const struct map *map, struct losses *losses)
                          etcd_keys);
     }
     for (struct stored_user user = {0}; user_next(map, user.name, &user);) {
-        if (!slice_equal(user.name, slice_of_string("default")) &&
-            !slice_equal(user.name, slice_of_string("admin"))) {
+        if (!slice_equal_string(user.name, "default") && !slice_equal_string(user.name, "admin")) {
             (void)losses_add(losses, LOSS_USER, user.name,
                              "an RDB file cannot contain users; ACL LIST prints their rules");
         }

@@ -41,7 +41,7 @@ static const struct load_form *read_form(struct reader *arguments, enum value_ty
 static bool parse_expires(struct slice word, uint64_t now_ms, uint64_t *ret_ms)
 {
     const bool is_relative = word.size > 0 && word.data[0] == '+';
-    const struct slice digits = is_relative ? slice_of(word.data + 1, word.size - 1) : word;
+    const struct slice digits = is_relative ? slice_after(word, 1) : word;
     uint64_t ms;
     if (!number_parse_digits(digits, &ms) || ms > INT64_MAX) {
         return false;

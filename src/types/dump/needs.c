@@ -89,11 +89,6 @@ static struct slice next_token(struct slice *text)
     return *text;
 }
 
-static bool is_token(struct slice token, const char *word)
-{
-    return slice_equal(token, slice_of_string(word));
-}
-
 /* Looks for a read of the variable `server`. Scopes are not tracked, so if the library declares its
  * own variable of that name, only server.register_function and server.call count. */
 uint32_t needs_of_library(struct slice text)
@@ -103,24 +98,25 @@ uint32_t needs_of_library(struct slice text)
     bool is_in_declaration = false;
     struct slice previous = {0};
     for (struct slice token; (token = next_token(&text)).size > 0; previous = token) {
-        const bool is_field = is_token(previous, ".") || is_token(previous, ":");
+        const bool is_field =
+            slice_equal_string(previous, ".") || slice_equal_string(previous, ":");
         const bool is_separator = slice_is_one_of(token, ", ( . :");
         is_in_declaration =
             slice_is_one_of(token, "local for function") ||
             (is_in_declaration &&
              (is_separator || (is_in_name(token.data[0]) &&
                                slice_is_one_of(previous, "local for function , ( . :"))));
-        if (!is_token(token, "server") || is_field) {
+        if (!slice_equal_string(token, "server") || is_field) {
             continue;
         }
         struct slice rest = text;
         const struct slice next = next_token(&rest);
-        if (is_token(next, ".") &&
+        if (slice_equal_string(next, ".") &&
             slice_is_one_of(next_token(&rest), "register_function call pcall")) {
             return NEED_SERVER_ALIAS;
         }
         is_declared |= is_in_declaration;
-        is_read |= !is_token(next, "=");
+        is_read |= !slice_equal_string(next, "=");
     }
     return is_read && !is_declared ? NEED_SERVER_ALIAS : 0;
 }
@@ -150,7 +146,8 @@ uint32_t needs_parse(struct slice words)
             word.size++;
         }
         for (unsigned bit = 0; type_bit(bit) < NEEDS_ALL; bit++) {
-            needs |= name_of(bit) != NULL && is_token(word, name_of(bit)) ? type_bit(bit) : 0;
+            needs |=
+                name_of(bit) != NULL && slice_equal_string(word, name_of(bit)) ? type_bit(bit) : 0;
         }
     }
     return needs;

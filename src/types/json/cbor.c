@@ -192,8 +192,7 @@ static void put_string(struct converter *converter, struct slice string)
         const uint8_t byte = string.data[at];
         const bool needs_escape = byte < ' ' || byte == '"' || byte == '\\';
         uint32_t character;
-        const size_t size =
-            byte < 0x80 ? 1 : utf8_next(slice_of(string.data + at, string.size - at), &character);
+        const size_t size = byte < 0x80 ? 1 : utf8_next(slice_after(string, at), &character);
         require(converter, size > 0);
         at += size;
         if (needs_escape || at == string.size || at - run >= RUN_SIZE_MAX) {

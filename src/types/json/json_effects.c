@@ -409,8 +409,7 @@ static bool plan_suffix(struct plan *plan, struct slice before, struct slice aft
         return false;
     }
     struct buf suffix = {0};
-    packed_put_string(&suffix, slice_of(after.data + before.size, after.size - before.size),
-                      slice_of(NULL, 0));
+    packed_put_string(&suffix, slice_after(after, before.size), slice_of(NULL, 0));
     begin_command(plan, VERB_STRAPPEND);
     put_value(plan, suffix.data);
     end_command(plan);

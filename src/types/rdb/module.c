@@ -32,7 +32,7 @@ const char *rdb_describe_module_type(struct slice name, char text[MODULE_TEXT_SI
     };
     text_copy_printable(text, MODULE_TEXT_SIZE, name);
     for (size_t i = 0; i < sizeof known / sizeof known[0]; i++) {
-        if (slice_equal(name, slice_of_string(known[i].name))) {
+        if (slice_equal_string(name, known[i].name)) {
             (void)snprintf(text, MODULE_TEXT_SIZE, "%s (%s)", known[i].name, known[i].noun);
         }
     }

@@ -72,7 +72,7 @@ static struct character character_at(struct slice text, size_t at, enum regex_di
         return (struct character){.code = NO_CHARACTER};
     }
     uint32_t code = text.data[at];
-    size_t size = code < 0x80 ? 1 : utf8_next(slice_of(text.data + at, text.size - at), &code);
+    size_t size = code < 0x80 ? 1 : utf8_next(slice_after(text, at), &code);
     if (size == 0) {
         code = REPLACEMENT_CHARACTER;
         size = 1;

@@ -329,7 +329,7 @@ struct slice regex_named_class(struct slice name)
         {"xdigit", "09AFaf", 6},
     };
     for (size_t i = 0; i < COUNT_OF(classes); i++) {
-        if (slice_equal(name, slice_of_string(classes[i].name))) {
+        if (slice_equal_string(name, classes[i].name)) {
             return slice_of(classes[i].bounds, classes[i].size);
         }
     }

@@ -125,7 +125,7 @@ static bool add_named(struct regex_ranges *ranges, struct slice name)
         }
     }
     if (value.size > 2 && slice_is_word(slice_of(value.data, 2), "is")) {
-        value = slice_of(value.data + 2, value.size - 2);
+        value = slice_after(value, 2);
     }
     if (prefix.data == NULL && slice_is_word(value, "ascii")) {
         regex_ranges_add(ranges, 0, 0x7f);

@@ -175,7 +175,7 @@ static struct slice member_of(const struct sorted_member *member)
 {
     const struct slice key = element_key_at((const uint8_t *)(uintptr_t)(member->place >> 1));
     const size_t before = (member->place & 1) != 0 ? SCORE_SIZE : 0;
-    return slice_of(key.data + before, key.size - before);
+    return slice_after(key, before);
 }
 
 static int compare_scores(const void *a, const void *b, void *)

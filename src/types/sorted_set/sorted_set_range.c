@@ -22,16 +22,11 @@ struct range {
 
 /* ---- parsing ---- */
 
-static struct slice without_first(struct slice text)
-{
-    return slice_of(text.data + 1, text.size - 1);
-}
-
 /* Parses "5" or "(5". */
 static bool parse_score_bound(struct slice text, struct bound *ret_bound)
 {
     ret_bound->is_exclusive = text.size > 0 && text.data[0] == '(';
-    return number_parse_double_loosely(ret_bound->is_exclusive ? without_first(text) : text,
+    return number_parse_double_loosely(ret_bound->is_exclusive ? slice_after(text, 1) : text,
                                        &ret_bound->score);
 }
 
@@ -47,7 +42,7 @@ static bool parse_member_bound(struct slice text, struct bound *ret_bound)
         return false;
     }
     ret_bound->is_exclusive = text.data[0] == '(';
-    ret_bound->member = without_first(text);
+    ret_bound->member = slice_after(text, 1);
     return true;
 }
 

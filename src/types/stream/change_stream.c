@@ -39,9 +39,8 @@ static void append_to(struct map *map, struct stream *stream)
     }
     const struct slice notes = buf_slice(notes_of(map));
     if (notes.size > changes->appended) {
-        append_notes(stream,
-                     slice_of(notes.data + changes->appended, notes.size - changes->appended),
-                     map->revision, &changes->scratch);
+        append_notes(stream, slice_after(notes, changes->appended), map->revision,
+                     &changes->scratch);
     }
     const struct stream_trim trim = {
         .by = TRIM_LENGTH, .length = (uint64_t)map->settings[SETTING_CHANGES_STREAM_LENGTH].number};

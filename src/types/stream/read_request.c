@@ -131,7 +131,7 @@ void read_request_set_count(struct read_request *request, uint64_t count, struct
 
 bool wanted_parse_after(struct store *store, struct slice id, bool is_group, struct wanted *wanted)
 {
-    if (slice_equal(id, slice_of_string("$"))) {
+    if (slice_equal_string(id, "$")) {
         wanted->after = wanted->stream.last;
         return !is_group ||
                fail(store,
@@ -140,13 +140,13 @@ bool wanted_parse_after(struct store *store, struct slice id, bool is_group, str
                     "> ID to get new messages. The $ ID would just return an empty result "
                     "set.");
     }
-    if (slice_equal(id, slice_of_string(">"))) {
+    if (slice_equal_string(id, ">")) {
         wanted->is_new = true;
         wanted->after = wanted->group.last;
         return is_group || fail(store, "ERR The > ID can be specified only when calling XREADGROUP "
                                        "using the GROUP <group> <consumer> option.");
     }
-    if (!is_group && store->is_newer && slice_equal(id, slice_of_string("+"))) {
+    if (!is_group && store->is_newer && slice_equal_string(id, "+")) {
         wanted->after = stream_top(&wanted->stream);
         (void)stream_id_previous(&wanted->after);
         return true;

@@ -120,7 +120,7 @@ static bool parse_range_id(struct store *store, struct slice argument, uint64_t 
 {
     *ret_is_exclusive = argument.size > 1 && argument.data[0] == '(';
     if (*ret_is_exclusive) {
-        argument = slice_of(argument.data + 1, argument.size - 1);
+        argument = slice_after(argument, 1);
     } else if (parse_end_sign(argument, ret_id)) {
         return true;
     }

@@ -314,10 +314,10 @@ static bool compare_record(struct comparison *streams, const struct elements_dif
         streams->has_producers |= key.size > 1;
         return true;
     case RECORD_GROUP:
-        return compare_group(streams, slice_of(key.data + 1, key.size - 1));
+        return compare_group(streams, slice_after(key, 1));
     case RECORD_CONSUMER:
         return !find_group(streams, record_number(key, 1)) ||
-               compare_consumer(streams, slice_of(key.data + rest_at, key.size - rest_at));
+               compare_consumer(streams, slice_after(key, rest_at));
     case RECORD_PENDING:
         return !find_group(streams, record_number(key, 1)) ||
                compare_pending(streams, stream_id_decode(key.data + rest_at));

@@ -96,7 +96,7 @@ static bool check_count(struct store *store, struct reader arguments, struct sli
 static bool parse_group_id(struct store *store, struct slice argument, const struct stream *stream,
                            bool is_new, struct stream_id *ret_id)
 {
-    if (slice_equal(argument, slice_of_string("$"))) {
+    if (slice_equal_string(argument, "$")) {
         *ret_id = stream->last;
         return true;
     }

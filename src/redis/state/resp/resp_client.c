@@ -73,7 +73,7 @@ int response_decode_token(struct slice *bytes, struct response *ret_token)
     } else if (token.type == ':') {
         err = number_parse(token.text, &token.number) ? 0 : KV_ERR_MALFORMED;
     } else if (token.type == '#') {
-        token.number = slice_equal(token.text, slice_of_string("t"));
+        token.number = slice_equal_string(token.text, "t");
     } else if (token.type == '_') {
         token.number = -1;
     }
@@ -126,7 +126,7 @@ struct response response_field(struct response map, const char *name)
     while (is_aggregate(map.type) && map.text.size > 0) {
         const struct response key = response_next(&map);
         const struct response value = response_next(&map);
-        if (slice_equal(key.text, slice_of_string(name))) {
+        if (slice_equal_string(key.text, name)) {
             return value;
         }
     }
@@ -151,7 +151,7 @@ struct slice info_field(struct slice info, const char *name)
 {
     while (info.size > 0) {
         struct slice line = text_split(&info, '\n');
-        if (slice_equal(text_split(&line, ':'), slice_of_string(name))) {
+        if (slice_equal_string(text_split(&line, ':'), name)) {
             return text_split(&line, '\r');
         }
     }

@@ -379,7 +379,7 @@ static bool put_unquoted(struct slice line, size_t *at, struct buf *text)
             *at = i + 1;
             return *at == line.size || ascii_is_space(line.data[*at]);
         } else if (quote != 0 && byte == '\\') {
-            i += put_escaped(slice_of(line.data + i, line.size - i), quote, text);
+            i += put_escaped(slice_after(line, i), quote, text);
         } else {
             buf_put_u8(text, byte);
         }

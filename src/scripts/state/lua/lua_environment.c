@@ -54,8 +54,7 @@ int script_compile(lua_State *lua, struct slice text)
     struct script_header header;
     (void)script_header_read(text, NULL, &header);
     /* The line break stays, so that line numbers are right. */
-    return compile_text(lua, slice_of(text.data + header.size, text.size - header.size),
-                        "@user_script");
+    return compile_text(lua, slice_after(text, header.size), "@user_script");
 }
 
 static int load_string(lua_State *lua)

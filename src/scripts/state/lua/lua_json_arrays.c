@@ -65,7 +65,7 @@ static void push_padded(lua_State *lua, struct slice text)
         }
         is_empty = byte == '[' || (is_empty && byte <= ' ');
     }
-    scratch_put(lua, slice_of(text.data + copied, text.size - copied));
+    scratch_put(lua, slice_after(text, copied));
     scratch_push(lua);
 }
 
@@ -185,7 +185,7 @@ static void push_restored(lua_State *lua, struct slice text)
             copied = at + strlen(is_array ? "[{}]" : "[{},0]");
         }
     }
-    scratch_put(lua, slice_of(text.data + copied, text.size - copied));
+    scratch_put(lua, slice_after(text, copied));
     scratch_push(lua);
 }
 

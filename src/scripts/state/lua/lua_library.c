@@ -200,8 +200,7 @@ int library_compile(lua_State *lua, struct slice text)
 {
     const uint8_t *line_end = memchr(text.data, '\n', text.size);
     const size_t header_size = line_end == NULL ? text.size : (size_t)(line_end - text.data);
-    return compile_text(lua, slice_of(text.data + header_size, text.size - header_size),
-                        "@user_function");
+    return compile_text(lua, slice_after(text, header_size), "@user_function");
 }
 
 void library_register(lua_State *lua)

@@ -197,16 +197,14 @@ bool column_add_stored(struct aggregation *aggregation, struct slice path, struc
 
 static bool is_hybrid_score(const struct aggregation *aggregation, struct slice path)
 {
-    return aggregation->hybrid != NULL && slice_equal(path, slice_of_string("__score"));
+    return aggregation->hybrid != NULL && slice_equal_string(path, "__score");
 }
 
 /* ---- names ---- */
 
 struct slice column_name_of(struct slice argument)
 {
-    return argument.size > 0 && argument.data[0] == '@'
-               ? slice_of(argument.data + 1, argument.size - 1)
-               : argument;
+    return argument.size > 0 && argument.data[0] == '@' ? slice_after(argument, 1) : argument;
 }
 
 bool column_find(const struct aggregation *aggregation, struct slice name, size_t *ret_column)
@@ -272,7 +270,7 @@ static bool add_implicit(struct aggregation *aggregation, struct slice name,
                          enum implicit_load implicit)
 {
     const bool is_score = is_hybrid_score(aggregation, name);
-    if (is_score || slice_equal(name, slice_of_string(MATCHED_TERMS_PROPERTY))) {
+    if (is_score || slice_equal_string(name, MATCHED_TERMS_PROPERTY)) {
         const struct loader *loader = add_loader(aggregation, name, is_score ? on_score : on_terms);
         if (loader != NULL) {
             aggregation->columns[loader->column].is_hidden = true;
@@ -283,7 +281,7 @@ static bool add_implicit(struct aggregation *aggregation, struct slice name,
     const struct schema_field *field = schema_field_named(schema, name);
     const bool is_hash = schema->key_type == TYPE_HASH;
     if ((aggregation->loads_all && (is_hash || field != NULL)) ||
-        slice_equal(name, slice_of_string("__key"))) {
+        slice_equal_string(name, "__key")) {
         return add_stored(aggregation, name, name, on_stored);
     }
     if (field == NULL || (implicit == LOADS_SORTABLE && (field->flags & FIELD_SORTABLE) == 0)) {

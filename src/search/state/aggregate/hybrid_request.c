@@ -169,7 +169,7 @@ static void parse_vector(const struct hybrid_parser *parser)
         search_error_set(parser->error, "Missing @ prefix for vector field name");
         return;
     }
-    request->vector.field = slice_of(field.data + 1, field.size - 1);
+    request->vector.field = slice_after(field, 1);
     const bool is_range = take(parser, arguments, "range");
     if (is_range || take(parser, arguments, "knn")) {
         parse_method(parser, is_range);

@@ -229,7 +229,7 @@ static struct formula *parse_symbol(struct parser *parser)
     if (take(parser, '(')) {
         return parse_call(parser, name);
     }
-    if (slice_equal(name, slice_of_string("NULL"))) {
+    if (slice_equal_string(name, "NULL")) {
         return add_constant(parser, datum_null());
     }
     if (slice_is_word(name, "inf")) {

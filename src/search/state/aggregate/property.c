@@ -12,7 +12,7 @@ struct first_match {
 void property_init(struct property *property, const struct schema *schema, struct slice name)
 {
     *property = (struct property){0};
-    if (slice_equal(name, slice_of_string("__key"))) {
+    if (slice_equal_string(name, "__key")) {
         property->kind = PROPERTY_KEY;
     } else if (locator_init(&property->locator, schema, name)) {
         const struct schema_field *field = schema_field_named(schema, name);

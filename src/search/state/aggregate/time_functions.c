@@ -107,7 +107,7 @@ static bool prepare_format(struct slice format, int64_t seconds, char ret_format
     struct buf prepared = {0};
     for (struct reader rest = reader_of(format); rest.left > 0 && prepared.size < TIME_TEXT_SIZE;) {
         const struct slice item = reader_bytes(&rest, *rest.at == '%' && rest.left > 1 ? 2 : 1);
-        if (slice_equal(item, slice_of_string("%s"))) {
+        if (slice_equal_string(item, "%s")) {
             number_format(seconds, &prepared);
         } else {
             buf_append_slice(&prepared, item);

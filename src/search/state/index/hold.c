@@ -124,9 +124,8 @@ static bool may_use_new_field(const struct search_index *index, const struct com
             const bool may_be_name = at == 0 ? !is_query || arguments.left == 0
                                              : before == '@' || (before == '|' && lists_fields);
             comparisons += may_be_name ? index->schema->field_count - index->complete_fields : 0;
-            if (may_be_name &&
-                (comparisons > COMPARISONS_MAX ||
-                 begins_with_new_field(index, slice_of(text.data + at, text.size - at)))) {
+            if (may_be_name && (comparisons > COMPARISONS_MAX ||
+                                begins_with_new_field(index, slice_after(text, at)))) {
                 return true;
             }
         }

@@ -119,7 +119,7 @@ static struct key_record *new_record(struct search_index *index, struct slice ke
     record->id = id_table_add(&index->records, &record->node, hash_of(index, key), &index->memory);
     if (key.size > 0) {
         memcpy(record->cells + cell_count, key.data, key.size);
-        key = slice_of(key.data + index->prefix_size, key.size - index->prefix_size);
+        key = slice_after(key, index->prefix_size);
     }
     index->key_heads[record->id] = ordered_of_text(key, 0);
     for (size_t i = 0; i < index->schema->field_count; i++) {

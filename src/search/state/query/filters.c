@@ -26,7 +26,7 @@ static struct exact_number to_exact(struct query_parser *parser, struct slice te
 static struct range_bound to_bound(struct query_parser *parser, struct slice text)
 {
     if (text.size > 0 && text.data[0] == '(') {
-        return (struct range_bound){to_exact(parser, slice_of(text.data + 1, text.size - 1)), true};
+        return (struct range_bound){to_exact(parser, slice_after(text, 1)), true};
     }
     return (struct range_bound){to_exact(parser, text), false};
 }

@@ -121,7 +121,7 @@ static bool read_term(struct query_lexer *lexer)
         const struct slice inside = slice_of(text.data + begin + 1, end - begin - 2);
         const bool is_parameter = is_wildcard && inside.size > 1 && inside.data[0] == '$';
         token->kind = is_parameter ? LEXEME_PARAMETER : LEXEME_QUOTED;
-        token->text = slice_of(inside.data + is_parameter, inside.size - is_parameter);
+        token->text = slice_after(inside, is_parameter);
     } else if (byte_at(text, begin) == '$' && begins_name(text, begin)) {
         end = end_of_word(text, begin + 1, false);
         token->kind = LEXEME_PARAMETER;

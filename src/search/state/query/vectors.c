@@ -180,8 +180,7 @@ static struct slice blob_of(struct query_parser *parser, struct slice value)
     for (size_t at = 1; is_parameter && at < value.size; at++) {
         is_parameter = value.data[at] > ' ' && value.data[at] <= '~';
     }
-    return is_parameter ? parser_find_parameter(parser, slice_of(value.data + 1, value.size - 1))
-                        : value;
+    return is_parameter ? parser_find_parameter(parser, slice_after(value, 1)) : value;
 }
 
 void query_add_vector(struct query_parser *parser, const struct vector_request *request)

@@ -105,7 +105,7 @@ static void add_column(struct results *results, struct slice identifier, struct 
         has_column(results, name)) {
         return;
     }
-    column.is_key = column.vector == NULL && slice_equal(identifier, slice_of_string("__key")) &&
+    column.is_key = column.vector == NULL && slice_equal_string(identifier, "__key") &&
                     schema_field_named(schema, identifier) == NULL;
     if (column.vector == NULL && !column.is_key) {
         column.field = schema_field_named(schema, identifier);

@@ -123,11 +123,6 @@ static struct slice first_character(struct slice folded)
     return slice_of(folded.data, folded_character_size(folded.data[0]));
 }
 
-static struct slice skip(struct slice bytes, size_t size)
-{
-    return slice_of(bytes.data + size, bytes.size - size);
-}
-
 /*
  * Adds the texts that begin with the stem, whose last character is the first that differs from the
  * prefix. `rest` is the prefix from that position on, and has at least two characters. After the
@@ -137,11 +132,11 @@ static void add_edits(struct completion *completion, struct stem *stem, struct s
                       struct slice rest)
 {
     const size_t size = stem->size;
-    const struct slice replaced = skip(rest, first_character(rest).size);
+    const struct slice replaced = slice_after(rest, first_character(rest).size);
     struct slice tails[3]; /* shortest first */
     size_t count = 0;
     if (slice_has_prefix(replaced, character)) {
-        tails[count++] = skip(replaced, character.size); /* The text lacks a character. */
+        tails[count++] = slice_after(replaced, character.size); /* The text lacks a character. */
     }
     tails[count++] = replaced;
     tails[count++] = rest; /* The text has an extra character. */
@@ -166,12 +161,12 @@ static void add_edits(struct completion *completion, struct stem *stem, struct s
 static void add_edits_at(struct completion *completion, struct slice prefix, size_t size)
 {
     const struct slice same = slice_of(prefix.data, size);
-    const struct slice rest = skip(prefix, size);
+    const struct slice rest = slice_after(prefix, size);
     struct stem stem = {0};
     struct boundary next = locate(completion, extend(&stem, 0, same), AFTER_WHOLE);
     const uint64_t end = locate(completion, &stem, AFTER).rank;
     while (next.rank < end && !completion->has_stopped) {
-        const struct slice character = first_character(skip(next.key, size));
+        const struct slice character = first_character(slice_after(next.key, size));
         (void)extend(&stem, size, character);
         if (!slice_has_prefix(rest, character)) {
             add_edits(completion, &stem, character, rest);

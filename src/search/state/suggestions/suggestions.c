@@ -130,7 +130,7 @@ static uint32_t take_character(struct slice *text)
         character = ESCAPED_BYTES + (uint32_t)text->data[0];
         size = 1;
     }
-    *text = slice_of(text->data + size, text->size - size);
+    *text = slice_after(*text, size);
     return character;
 }
 
@@ -189,10 +189,9 @@ struct suggestion suggestion_decode(const struct element *element)
     const struct slice value = element->value;
     const size_t skipped = strnlen((const char *)key.data, key.size) + 1;
     return (struct suggestion){
-        .text = slice_of(key.data + skipped, key.size - skipped),
+        .text = slice_after(key, skipped),
         .score = suggestion_get_score(value.data),
-        .payload =
-            slice_of(value.data + SUGGESTION_HEADER_SIZE, value.size - SUGGESTION_HEADER_SIZE),
+        .payload = slice_after(value, SUGGESTION_HEADER_SIZE),
     };
 }
 

@@ -19,11 +19,6 @@ static struct slice set_block_key(struct block_key *block, uint8_t level, struct
     return slice_of(block->bytes, block->size);
 }
 
-static struct slice without_level(struct slice key)
-{
-    return slice_of(key.data + 1, key.size - 1);
-}
-
 /* Returns the highest level at which a suggestion begins a block. */
 static uint8_t height_of(struct slice key)
 {
@@ -58,7 +53,7 @@ bool summary_walk_next(struct summary_walk *walk, struct slice end, struct summa
         (is_block && element.key.data[0] != walk->level)) {
         return false;
     }
-    const struct slice key = is_block ? without_level(element.key) : element.key;
+    const struct slice key = is_block ? slice_after(element.key, 1) : element.key;
     if (slice_compare(key, end) >= 0) {
         return false;
     }
@@ -82,12 +77,12 @@ static bool summarize(const struct collection *dictionary, struct slice block, u
                            elements_next(&dictionary->members, &place, &stored);
     const bool has_next =
         elements_next(&dictionary->members, &place, &next) && next.key.data[0] == level;
-    const struct slice end = has_next ? without_level(next.key) : summaries_end();
+    const struct slice end = has_next ? slice_after(next.key, 1) : summaries_end();
 
     const uint8_t *highest[SUGGESTION_LENGTH_MAX + 1] = {0}; /* the peak of each length */
     size_t longest = 0;
     struct summary_walk walk;
-    summary_walk_begin(&walk, dictionary, (uint8_t)(level - 1), without_level(block));
+    summary_walk_begin(&walk, dictionary, (uint8_t)(level - 1), slice_after(block, 1));
     for (struct summary one; summary_walk_next(&walk, end, &one);) {
         for (size_t at = 0; at < one.peaks.size; at += PEAK_SIZE, ++*reads) {
             const uint8_t *peak = one.peaks.data + at;
@@ -142,7 +137,7 @@ static void update(struct collection *dictionary, struct slice key, bool exists,
         struct elements_place place;
         (void)elements_find(members, block, &place);
         const struct element previous = elements_nth(members, elements_rank(members, &place) - 1);
-        if (!refresh(dictionary, level, without_level(previous.key), reads) && level > height) {
+        if (!refresh(dictionary, level, slice_after(previous.key, 1), reads) && level > height) {
             return;
         }
     }
