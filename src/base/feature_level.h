@@ -52,6 +52,7 @@ enum feature_level {
     LEVEL_IDLE_TIME = 12,        /* OBJECT IDLETIME fails without an eviction policy. */
     LEVEL_BIT_RANGES = 12,       /* BITCOUNT and BITPOS check the range of a missing key. */
     LEVEL_OVERWRITE_EVENTS = 12, /* Servers know the event classes o and c. */
+    LEVEL_SHARED_PATCHES = 12,   /* Shards copy only changes: store/slots/shared_items.h. */
 
     LEVEL_FLOOR = 11, /* that of the last release. No server serves below it: cluster/level.h. */
     LEVEL_NEWEST = 12,

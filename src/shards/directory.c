@@ -209,10 +209,11 @@ int directory_received(struct link *link, struct slice payload)
 
 /* ---- the leader ---- */
 
-void directory_submit(struct caller *caller, struct buf *arguments)
+void directory_submit(struct caller *caller, struct buf *arguments, bool is_exact)
 {
     struct command call = command_call(call_row(SHARD_NUMBER), 0, buf_slice(arguments));
-    call.last = sets_overwrite_events(call_row(SHARD_NUMBER), reader_of(call.arguments));
+    call.last = is_exact ? SHARED_IS_EXACT
+                         : sets_overwrite_events(call_row(SHARD_NUMBER), reader_of(call.arguments));
     submit_own((struct request){.caller = caller}, &call);
     buf_done(arguments);
 }
@@ -272,7 +273,7 @@ void directory_step(struct shard_server *server)
         buf_put_sized(&arguments, slice_of_string("merge"));
         buf_put_sized(&arguments, buf_slice(&bytes));
         server->is_logging_directory = true;
-        directory_submit(&server->directory_caller, &arguments);
+        directory_submit(&server->directory_caller, &arguments, false);
     }
     buf_done(&bytes);
 }

@@ -10,6 +10,7 @@
 #include "shards/shards.h"
 #include "shards/split/split.h"
 #include "store/slots/records.h"
+#include "store/slots/shared_items.h"
 #include "wire/native_frames/frame_reader.h"
 
 /* See the diagram in link.c. */
@@ -24,6 +25,7 @@ struct link {
     bool is_paused;    /* A received frame has to wait. */
     unsigned shard;    /* of the other side */
     uint64_t identity; /* of its row, as it has said */
+    uint32_t level;    /* the newest one that it understands */
     uint64_t deadline_ms;
     char address[ADDRESS_SIZE_MAX];
 
@@ -50,8 +52,9 @@ struct dialer {
     struct shard_status last_status;
 };
 
-/* Leader: the copy of the users from another shard. */
+/* The copy of the users from another shard, which the leader makes. */
 struct user_copy {
+    struct shared_history history; /* for the requests of other shards */
     struct caller caller;
     uint64_t asked_link; /* whose page is awaited; 0: none */
     uint64_t retry_ms;
@@ -183,8 +186,8 @@ int directory_received(struct link *link, struct slice payload);
 void directory_tell(struct link *link);
 /* Leader: logs the newer rows of other shards, and changes of its own members. */
 void directory_step(struct shard_server *server);
-/* Logs a KV.SHARD with these arguments, each sized. Frees them. */
-void directory_submit(struct caller *caller, struct buf *arguments);
+/* Logs a KV.SHARD with these arguments, each sized. Frees them. `is_exact`: SHARED_IS_EXACT. */
+void directory_submit(struct caller *caller, struct buf *arguments, bool is_exact);
 /* Ends a request because this shard has an obstacle. */
 void directory_refuse(const struct shards *shards, const struct request *request);
 

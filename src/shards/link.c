@@ -167,6 +167,7 @@ static const char *check_hello(struct link *link, const struct shard_hello *hell
     }
     link->shard = hello->shard;
     link->identity = hello->identity;
+    link->level = hello->level;
     return link_distrust(link);
 }
 

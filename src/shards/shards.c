@@ -30,6 +30,7 @@ void shards_done(struct kvapp_node *node)
     struct shard_server *server = shard_server_of(node);
     caller_done(&server->directory_caller);
     caller_done(&server->copy.caller);
+    shared_history_done(&server->copy.history);
     caller_done(&server->changes_caller);
     split_done(&server->split);
     free(server->shared.directory);

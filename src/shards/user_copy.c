@@ -1,7 +1,7 @@
 /*
- * A leader copies the users and settings from any shard that has a newer version, a page at a time
- * (store/slots/shared_items.h). The position is replicated, so the next leader continues.
- * The state rejects a page that is late or repeated.
+ * A leader copies the users and settings from any shard that has a newer version, as a patch or
+ * else a page at a time (store/slots/shared_items.h). The position is replicated, so the next
+ * leader continues. The state rejects a page that is late or repeated.
  *
  * Usually the source is shard 0. But a restored shard 0 first copies from the others, so that a
  * restore does not bring back a deleted user. It also accepts a source whose own copy was
@@ -9,14 +9,25 @@
  */
 #include "shards/internal.h"
 
+#include "base/feature_level.h"
 #include "base/number.h"
+#include "cluster/interface/observe.h"
 #include "store/encoding/reply_value.h"
-#include "store/slots/shared_items.h"
+#include "store/encoding/shard_assembly.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
 /* ---- the source ---- */
+
+static void on_applied(struct kvapp_node *node, const struct applied_entry *entry)
+{
+    const struct map *map = view_map(node);
+    if (map != NULL) {
+        shared_history_note(&shard_server_of(node)->copy.history, map, entry->index,
+                            entry->command);
+    }
+}
 
 int user_copy_take_request(struct link *link, struct slice payload)
 {
@@ -32,7 +43,9 @@ int user_copy_take_request(struct link *link, struct slice payload)
     const bool has_page =
         version.complete != 0 && (version.complete == version.newest || link->shard == 0);
     struct buf bytes = {0};
-    if (has_page) {
+    const struct shared_history *history = &link->server->copy.history;
+    const bool may_patch = request.base != 0 && history->version == version.complete;
+    if (has_page && !(may_patch && shared_history_put_patch(history, request.base, &bytes))) {
         shared_items_put_page(map, request.after, &bytes);
     }
     const struct shard_page page = {has_page ? version.complete : 0, request.after,
@@ -86,11 +99,15 @@ int user_copy_take_page(struct link *link, struct slice payload)
     buf_put_sized(&arguments, page.page);
     copy->is_logging = true;
     copy->version_before = server->users.complete;
-    directory_submit(&copy->caller, &arguments);
+    /* Another shard's own copy may have been edited by a restore. */
+    directory_submit(&copy->caller, &arguments,
+                     view_level(server->host.node) >= LEVEL_SHARED_PATCHES &&
+                         (link->shard == 0 || shared_items_is_patch(page.page)));
     return 0;
 }
 
-/* Returns the link to the member with the newest version, if this shard can use it. */
+/* Returns the link to the member with the newest version, if this shard can use it. Among equals it
+ * prefers shard 0, whose pages make an exact copy. */
 static struct link *find_source(const struct shard_server *server)
 {
     struct link *source = NULL;
@@ -98,7 +115,7 @@ static struct link *find_source(const struct shard_server *server)
         const uint64_t version = link->status.users_version;
         if (link->has_status && (link->status.offers_users || server->shared.number == 0) &&
             version > server->users.complete && version >= server->users.newest &&
-            (source == NULL || version > source->status.users_version)) {
+            (source == NULL || version + (link->shard == 0) > source->status.users_version)) {
             source = link;
         }
     }
@@ -130,9 +147,16 @@ void user_copy_step(struct shard_server *server)
     }
     struct link *source = find_source(server);
     if (source != NULL) {
+        /* A restored shard 0 may have reused the versions of an earlier epoch for other changes. */
+        const uint64_t base = shared_items_exact_version(map);
+        const bool may_patch =
+            source->level >= LEVEL_SHARED_PATCHES &&
+            view_level(server->host.node) >= LEVEL_SHARED_PATCHES &&
+            base >= users_version_of_epoch(server->shared.directory->rows[0].epoch);
+        const struct shard_page_request request = {shard_users_version(map).cursor,
+                                                   may_patch ? base : 0};
         copy->asked_link = source->number;
-        shard_page_request_encode(&(struct shard_page_request){shard_users_version(map).cursor},
-                                  link_begin_message(source));
+        shard_page_request_encode(&request, link_begin_message(source));
         link_end_message(source);
     }
 }
@@ -142,4 +166,5 @@ void user_copy_init(struct shard_server *server)
     caller_init(&server->copy.caller, server->host.node, on_logged);
     server->copy.caller.has_many_clients = true;
     server->copy.caller.needs_no_login = true;
+    observe_entries(server->host.node, &(struct observer){.before_reply = on_applied});
 }

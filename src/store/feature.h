@@ -84,7 +84,11 @@ struct load_hooks {
 struct catalog_hooks {
     bool (*is_valid)(struct slice key, struct slice value); /* an item from another shard */
     size_t (*size)(const struct item *item);                /* of its value as a string */
-    void (*flatten)(struct map *map);                       /* turns all items into strings */
+    /* For long synonym lists, these are the functions of types/dump/synonym_tree.h. */
+    struct slice (*value)(const struct item *item, struct buf *room);
+    bool (*list_added)(const struct item *before, const struct item *after, size_t size_max,
+                       struct buf *added);
+    void (*add)(struct map *map, struct slice key, struct slice added);
 };
 
 /* Each member may be NULL, and at most one feature sets it. The hooks that every write calls are

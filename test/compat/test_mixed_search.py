@@ -8,7 +8,7 @@ import resp
 from cluster import Environment, Server
 from indexes import expect_reply, succeed
 from sharded_cluster import Shards
-from tap import Skip, expect_equal, run, wait_until
+from tap import Skip, expect, expect_equal, run, wait_until
 
 ID = 1798765432101234561
 
@@ -24,6 +24,19 @@ def upgrade(env: Environment, server: Server, *arguments: str) -> None:
     server.terminate()
     server.binary = env.binary
     server.start(*arguments)
+
+
+def change_shared_items(shards: Shards, name: str) -> None:
+    for cluster in shards.clusters:
+        cluster.wait_settled()
+    for words in ("ACL", "SETUSER", name), ("FT.SYNUPDATE", "s", "g", name):
+        expect_equal(shards.ask(0, *words), b"OK", words)
+    for shard in 0, 1:  # The shards must agree on the synonyms, however they store them.
+        expect_equal(shards.ask(shard, "FT.SEARCH", "s", name), [0])
+    for words in ("ACL", "LIST"), ("FT.SYNDUMP", "s"):
+        expect_equal(shards.ask(1, *words), shards.ask(0, *words), words)
+    for cluster in shards.clusters:
+        cluster.wait_equal(60)
 
 
 @released.case_with_binary("834378b9", timeout=600)
@@ -78,6 +91,29 @@ def shards_of_both_versions_merge_large_integers(env: Environment, release: str)
                          [1, [b"n", b"%d" % ID]])
             succeed(client, "FT.AGGREGATE i * GROUPBY 1 @n REDUCE SUM 1 @n REDUCE MAX 1 @n "
                             "REDUCE COUNT_DISTINCT 1 @n")
+
+
+@released.case_with_binary("834378b9", timeout=600)
+def shards_share_changes_at_every_stage_of_an_upgrade(env: Environment, release: str) -> None:
+    for order in (0, 1), (1, 0):
+        shards = Shards(env, 2, 3, witness=True)
+        for server in shards.servers:
+            server.binary = build(release)
+        shards.start()
+        succeed(shards.connect(0), "FT.CREATE s SCHEMA t TEXT",
+                "FT.SYNUPDATE s g " + " ".join(f"{number:0400}" for number in range(500)))
+        for number in order:
+            for server in shards.clusters[number].servers:
+                upgrade(env, server)
+                change_shared_items(shards, f"a{server.id}{number}")
+            shards.succeed("--shard", str(number), "upgrade", "finish")
+            change_shared_items(shards, f"b{number}")
+        member = shards.clusters[1].servers[0]
+        before = member.status().log_bytes
+        change_shared_items(shards, "last")
+        expect(member.status().log_bytes - before < 100_000, "shard 1 copies all synonyms")
+        for cluster in shards.clusters:
+            cluster.stop()
 
 
 @released.case_with_binary("834378b9", timeout=600)

@@ -4,6 +4,7 @@ import hashlib
 import os
 import shutil
 import sys
+from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
@@ -11,6 +12,8 @@ import resp
 from cluster import Environment
 from sharded_cluster import Shards
 from tap import case, expect, expect_equal, run, wait_until
+
+LARGE_RULES = [f"~{'k' * 1000}{index}" for index in range(30)]
 
 
 def users_of(shards: Shards) -> list[list[bytes]]:
@@ -47,9 +50,8 @@ def an_acknowledged_change_is_in_every_shard(env: Environment) -> None:
 def a_shard_that_was_down_is_named_and_catches_up(env: Environment) -> None:
     shards = Shards(env).start()
     shards.ask(0, "ACL", "SETUSER", "gone")
-    rules = [f"~{'k' * 1000}{index}" for index in range(30)]
     for index in range(20):  # several pages
-        expect_equal(shards.ask(2, "ACL", "SETUSER", f"large{index}", *rules), b"OK")
+        expect_equal(shards.ask(2, "ACL", "SETUSER", f"large{index}", *LARGE_RULES), b"OK")
     shards.clusters[2].stop()
     reply = shards.ask(1, "ACL", "DELUSER", "gone", "large7", "large19")
     expect(reply.startswith(b"UNKNOWN") and b"at shard 2 " in reply, "another reply", reply)
@@ -61,6 +63,67 @@ def a_shard_that_was_down_is_named_and_catches_up(env: Environment) -> None:
     reply = shards.ask(1, "ACL", "SETUSER", "late")
     expect(reply.startswith(b"TRYAGAIN") and b"shard 0" in reply, "another reply", reply)
     expect_equal(shards.ask(1, "SET", shards.key_of(1), "v"), b"OK")
+
+
+@case(timeout=120)
+def a_change_costs_every_shard_in_proportion_to_its_size(env: Environment) -> None:
+    shards = Shards(env, 3, 3, witness=True).start()
+    for index in range(10):
+        expect_equal(shards.ask(0, "ACL", "SETUSER", f"large{index}", *LARGE_RULES), b"OK")
+    expect_equal(shards.ask(0, "FT.CREATE", "texts", "SCHEMA", "t", "TEXT"), b"OK")
+    expect_equal(shards.ask(0, "FT.SYNUPDATE", "texts", "g", *(f"{n:0400}" for n in range(700))),
+                 b"OK")
+
+    def change(*words: object) -> None:
+        reply = shards.ask(0, *words)
+        expect(not isinstance(reply, resp.Error), "a change failed", words, reply)
+
+    def change_each_kind(name: str) -> None:
+        change("ACL", "SETUSER", name, "on", ">secret")
+        change("KV.TRUST", "REVOKE", hashlib.sha256(name.encode()).hexdigest())
+        change("CONFIG", "SET", "maxmemory", 10**9 + sum(name.encode()))
+        change("FT.CREATE", name, "SCHEMA", "t", "TEXT")
+        change("FT.SYNUPDATE", "texts", "g", name)
+        change("FT.DROPINDEX", name)
+        with ThreadPoolExecutor(8) as pool:
+            list(pool.map(lambda n: change("ACL", "SETUSER", f"{name}{n}"), range(16)))
+        change("ACL", "DELUSER", name)
+
+    def logged() -> list[int]:
+        return [cluster.servers[0].status().log_bytes for cluster in shards.clusters]
+
+    for name, failing in ("first", None), ("second", 0), ("third", 1):
+        if failing is not None:
+            shards.succeed("--shard", str(failing), "leader", "transfer")
+        before = logged()
+        change_each_kind(name)
+        # The users and the synonyms have 300 KB each. An entry takes at most a page of 4 KiB.
+        grown = [now - then for now, then in zip(logged(), before)]
+        expect(max(grown) < 200_000, f"the logs have grown too much in the {name} round", grown)
+    for words in ("ACL", "LIST"), ("FT._LIST",), ("FT.SYNDUMP", "texts"), ("KV.SETTINGS",):
+        expect_equal([shards.ask(n, *words) for n in (1, 2)], [shards.ask(0, *words)] * 2, words)
+    expect_equal([shards.ask(n, "KV.TRUSTED")[:2] for n in (1, 2)],
+                 [shards.ask(0, "KV.TRUSTED")[:2]] * 2)
+
+
+@case(timeout=120)
+def a_shard_that_has_missed_much_copies_everything_once(env: Environment) -> None:
+    shards = Shards(env, 2).start()
+    late = shards.servers[1]
+    expect_equal(shards.ask(0, "ACL", "SETUSER", "gone"), b"OK")
+    shards.clusters[1].stop()
+    changes = [("DELUSER", "gone"), *(("SETUSER", f"large{n}", *LARGE_RULES) for n in range(50))]
+    for batch in changes[:1], changes[1:]:
+        with ThreadPoolExecutor(len(batch)) as pool:  # Each waits for shard 1 in vain.
+            list(pool.map(lambda words: shards.ask(0, "ACL", *words), batch))
+    shards.clusters[1].start()
+    wanted = shards.ask(0, "ACL", "LIST")
+    expect_equal(len(wanted), 51)
+    wait_until(lambda: shards.ask(1, "ACL", "LIST") == wanted, 20, "shard 1 has the users")
+    before = late.status().log_bytes
+    expect_equal(shards.ask(0, "ACL", "DELUSER", "large7"), 1)
+    expect(late.status().log_bytes - before < 100_000, "shard 1 has copied everything again")
+    expect_equal(shards.ask(1, "ACL", "LIST"), shards.ask(0, "ACL", "LIST"))
 
 
 @case(timeout=60)

@@ -54,7 +54,7 @@ void shard_message_random(struct prng *prng, struct buf *arena, struct message *
         message->shard_directory.directory = bytes;
         break;
     case MESSAGE_SHARD_PAGE_REQUEST:
-        message->page_request.after = text;
+        message->page_request = (struct shard_page_request){text, first % 2 == 0 ? 0 : first};
         break;
     case MESSAGE_SHARD_PAGE:
         message->page = (struct shard_page){first, text, bytes};
@@ -177,6 +177,9 @@ void shard_message_text(const struct message *message, struct buf *out)
         break;
     case MESSAGE_SHARD_PAGE_REQUEST:
         BYTES(&message->page_request, after);
+        if (message->page_request.base != 0) {
+            NUMBER(&message->page_request, base);
+        }
         break;
     case MESSAGE_SHARD_PAGE:
         NUMBER(&message->page, version);

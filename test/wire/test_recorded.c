@@ -545,6 +545,8 @@ static void record_shards(struct buf *out)
     message = (struct message){.kind = MESSAGE_SHARD_PAGE_REQUEST};
     message.page_request.after = slice_of_string("ubob");
     record(out, "shard_page_request", "the items after the user bob", &message);
+    message.page_request = (struct shard_page_request){.base = version};
+    record(out, "shard_page_request", "the changes since a version", &message);
     message = (struct message){.kind = MESSAGE_SHARD_PAGE};
     message.page = (struct shard_page){version, slice_of_string("ubob"), slice_of("\1", 1)};
     record(out, "shard_page", "no item follows", &message);

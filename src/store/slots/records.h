@@ -31,7 +31,7 @@ struct users_version {
     uint64_t complete;   /* All items are at least this new. */
     uint64_t newest;     /* No item is newer. */
     uint64_t begun;      /* of the first page of the copy that is in progress */
-    uint64_t digest;     /* shard 0: of the items, when they got this version */
+    uint64_t digest;     /* of the items when they got this version; in a copy, plus `newest` */
     struct slice cursor; /* the last item of that copy so far, borrowed; empty: no copy */
 };
 

@@ -116,14 +116,15 @@ static void take_users(struct store *store, struct reader *arguments)
     }
     const struct slice after = reader_sized(arguments);
     const struct slice page = reader_sized(arguments);
-    if (!shared_items_page_is_valid(after, page)) {
+    const bool is_exact = store->random == SHARED_IS_EXACT;
+    if (!shared_items_page_is_valid(after, page) || (shared_items_is_patch(page) && !is_exact)) {
         (void)fail(store, "ERR the page is malformed");
         return;
     }
     /* The child of a split would lack a change that this shard has confirmed. */
-    reply_put_integer(&store->page,
-                      store->map.shard.phase != SPLIT_FROZEN &&
-                          shared_items_take_page(&store->map, (uint64_t)version, after, page));
+    reply_put_integer(&store->page, store->map.shard.phase != SPLIT_FROZEN &&
+                                        shared_items_take_page(&store->map, (uint64_t)version,
+                                                               after, page, is_exact));
 }
 
 static void execute_shard(struct store *store, struct reader *arguments, struct reply *)

@@ -191,9 +191,6 @@ static bool begin(struct step *step)
         return fail(step->store,
                     "ERR a migration or a standby site is following its source: end that first");
     }
-    if (features_catalog() != NULL) {
-        features_catalog()->flatten(map);
-    }
     split_store_directory(map, step->stored, own);
     shard_store_split(map, &(struct shard_split){.ticket = step->numbers[0],
                                                  .phase = SPLIT_COPYING,

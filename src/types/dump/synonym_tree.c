@@ -82,6 +82,9 @@ size_t index_item_size(const struct item *item)
 bool synonym_tree_list_added(const struct item *before, const struct item *after, size_t size_max,
                              struct buf *added)
 {
+    if (!index_item_is_tree(before) || !index_item_is_tree(after)) {
+        return false;
+    }
     const struct collection trees[] = {collection_of_item(before, 0), collection_of_item(after, 0)};
     struct elements_diff diff;
     elements_diff_begin(&diff, &trees[0].elements, &trees[1].elements);
@@ -148,19 +151,4 @@ bool synonym_tree_add(struct map *map, struct slice key, struct slice list, size
         collection_close(map, &tree);
     }
     return size <= size_max;
-}
-
-void synonym_trees_flatten(struct map *map)
-{
-    struct buf key = {0};
-    for (struct item item;
-         map_next_stored(map, INDEXES_DATABASE, buf_slice(&key), &item) != NULL;) {
-        buf_set(&key, item.key);
-        if (index_item_is_tree(&item)) {
-            struct buf list = {0};
-            map_put_in(map, INDEXES_DATABASE, buf_slice(&key), index_item_value(&item, &list));
-            buf_done(&list);
-        }
-    }
-    buf_done(&key);
 }

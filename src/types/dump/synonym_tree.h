@@ -8,7 +8,7 @@
  *     term, with 0xff after each NUL │ 0 │ 0 │ group     revision_min u64
  *
  * The fields have the order of the list. Only snapshots have this form: whatever goes to another
- * cluster or shard is a plain list. Shards copy an item as a whole, so they store no trees.
+ * cluster or shard is a plain list.
  */
 #ifndef TYPES_DUMP_SYNONYM_TREE_H
 #define TYPES_DUMP_SYNONYM_TREE_H
@@ -38,11 +38,9 @@ void synonym_tree_store(struct map *map, struct slice key, struct slice list);
 bool synonym_tree_add(struct map *map, struct slice key, struct slice list, size_t size_max);
 
 /* Fills an empty buffer with a plain list of the synonyms that are new or have another revision.
- * Returns false if one was removed, or if that list exceeds `size_max` bytes. */
+ * Returns false if either item is no tree, if a synonym was removed, or if that list exceeds
+ * `size_max` bytes. */
 bool synonym_tree_list_added(const struct item *before, const struct item *after, size_t size_max,
                              struct buf *added);
-
-/* Turns all trees into plain lists. */
-void synonym_trees_flatten(struct map *map);
 
 #endif

@@ -235,8 +235,7 @@ static void put_index_change(struct slice key, const struct item *old, const str
                              struct buf *record)
 {
     struct buf rooms[2] = {{0}};
-    if (index_item_is_tree(old) && index_item_is_tree(new) &&
-        synonym_tree_list_added(old, new, ADDED_SIZE_MAX, &rooms[0])) {
+    if (synonym_tree_list_added(old, new, ADDED_SIZE_MAX, &rooms[0])) {
         if (rooms[0].size > 0) {
             index_record_put(record, key, index_item_size(old), buf_slice(&rooms[0]));
         }

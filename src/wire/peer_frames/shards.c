@@ -53,6 +53,10 @@ DEFINE_MESSAGE(shard_directory_notice, FRAME_SHARD_DIRECTORY)
 static void shard_page_request_fields(struct codec *codec, struct shard_page_request *request)
 {
     codec_sized(codec, &request->after);
+    if (codec_has_more(codec, request->base != 0)) {
+        codec_u64(codec, &request->base);
+        codec_require(codec, request->base != 0);
+    }
 }
 
 DEFINE_MESSAGE(shard_page_request, FRAME_SHARD_PAGE_REQUEST)

@@ -45,6 +45,7 @@ struct shard_directory_notice {
 /* Asks for the shared items after a name: store/slots/shared_items.h. */
 struct shard_page_request {
     struct slice after;
+    uint64_t base; /* A patch from this version will do; 0: none. LEVEL_SHARED_PATCHES */
 };
 
 struct shard_page {

@@ -118,6 +118,7 @@ def the_largest_synonym_list_reaches_all_shards(env: Environment) -> None:
                 reply = connection.ask("FT.SYNUPDATE", "index", "g", *terms)
                 number += count * (reply == b"OK")
             expect_error(reply, b"limited to")
+        expect_error(connection.ask("FT.SYNUPDATE", "index", "g", "SKIPINITIALSCAN", "a"), b"omit")
     expect(number > 2000, "too few synonyms", number)
     expect_equal([len(shards.ask(shard, "FT.SYNDUMP", "index")) for shard in (0, 1)],
                  [2 * number] * 2)

@@ -21,6 +21,7 @@ struct cluster {
     uint64_t cluster_ids[COUNT];
     struct prng chance;
     struct shard_assembly plan;
+    struct shared_history histories[COUNT];
 };
 
 static const struct map *map_of(const struct cluster *cluster, size_t shard)
@@ -33,26 +34,36 @@ static int64_t number_of(const char *name)
     return command_row_named(text(name))->number;
 }
 
-static struct reply_value change_records(struct driver *driver, const char *word, uint64_t number,
-                                         const struct slice *rest, size_t count)
+static struct command shard_command(const char *word, uint64_t number, const struct slice *rest,
+                                    size_t count, struct buf *arguments)
 {
-    struct buf arguments = {0};
     char digits[24];
     (void)snprintf(digits, sizeof digits, "%" PRIu64, number);
-    buf_put_sized(&arguments, text(word));
+    buf_put_sized(arguments, text(word));
     if (strcmp(word, "merge") != 0) {
-        buf_put_sized(&arguments, text(digits));
+        buf_put_sized(arguments, text(digits));
     }
     for (size_t i = 0; i < count; i++) {
-        buf_put_sized(&arguments, rest[i]);
+        buf_put_sized(arguments, rest[i]);
     }
-    const struct reply reply =
-        apply(driver, command_call(call_row(SHARD_NUMBER), 0, buf_slice(&arguments)));
-    buf_done(&arguments);
+    return command_call(call_row(SHARD_NUMBER), 0, buf_slice(arguments));
+}
+
+static struct reply_value value_of(struct reply reply)
+{
     struct reply_value value;
     struct reader reader = reader_of(reply.data);
     assert_true(reply_value_next(&reader, &value));
     return value;
+}
+
+static struct reply_value change_records(struct driver *driver, const char *word, uint64_t number,
+                                         const struct slice *rest, size_t count)
+{
+    struct buf arguments = {0};
+    const struct reply reply = apply(driver, shard_command(word, number, rest, count, &arguments));
+    buf_done(&arguments);
+    return value_of(reply);
 }
 
 static bool plan(struct cluster *cluster)
@@ -105,6 +116,7 @@ struct page {
     uint64_t version;
     struct buf after;
     struct buf bytes;
+    bool is_exact;
 };
 
 static void fetch(const struct cluster *cluster, size_t from, struct page *page)
@@ -116,10 +128,26 @@ static void fetch(const struct cluster *cluster, size_t from, struct page *page)
     shared_items_put_page(map_of(cluster, from), buf_slice(&page->after), &page->bytes);
 }
 
+/* What a server does after each entry. Only KV.SHARD USERS needs its command. */
+static void note(struct cluster *cluster, size_t shard, struct slice command)
+{
+    struct shared_history *history = &cluster->histories[shard];
+    shared_history_note(history, map_of(cluster, shard), history->index + 1, command);
+}
+
 static struct reply_value deliver(struct cluster *cluster, size_t to, const struct page *page)
 {
     const struct slice rest[] = {buf_slice(&page->after), buf_slice(&page->bytes)};
-    return change_records(&cluster->shards[to], "users", page->version, rest, 2);
+    struct buf arguments = {0};
+    struct buf encoded = {0};
+    struct command command = shard_command("users", page->version, rest, 2, &arguments);
+    command.last = page->is_exact ? SHARED_IS_EXACT : 0;
+    command_encode(&command, &encoded);
+    const struct reply reply = apply(&cluster->shards[to], command);
+    note(cluster, to, buf_slice(&encoded));
+    buf_done(&arguments);
+    buf_done(&encoded);
+    return value_of(reply);
 }
 
 static void page_done(struct page *page)
@@ -162,6 +190,7 @@ static void cluster_free(struct cluster *cluster)
 {
     for (size_t i = 0; i < COUNT; i++) {
         driver_done(&cluster->shards[i]);
+        shared_history_done(&cluster->histories[i]);
     }
     free(cluster);
 }
@@ -544,16 +573,25 @@ static void a_shard_that_missed_the_drop_of_an_index_does_not_extend_it(void **s
 
 static void assert_same_items(const struct cluster *cluster)
 {
-    struct stored_user users[COUNT] = {0};
-    for (bool has_next = true; has_next;) {
-        has_next = user_next(map_of(cluster, 0), users[0].name, &users[0]);
-        assert_int_equal(user_next(map_of(cluster, 1), users[1].name, &users[1]), has_next);
-        assert_true(slice_equal(users[0].name, users[1].name));
-        assert_true(slice_equal(users[0].rules, users[1].rules));
+    struct buf pages[COUNT] = {0};
+    struct buf after = {0};
+    for (bool is_last = false; !is_last;) {
+        for (size_t i = 0; i < COUNT; i++) {
+            buf_clear(&pages[i]);
+            shared_items_put_page(map_of(cluster, i), buf_slice(&after), &pages[i]);
+        }
+        assert_true(slice_equal(buf_slice(&pages[0]), buf_slice(&pages[1])));
+        struct reader items = reader_of(buf_slice(&pages[0]));
+        for (is_last = reader_u8(&items) != 0; items.left > 0; (void)reader_sized(&items)) {
+            buf_clear(&after);
+            buf_append_slice(&after, reader_sized(&items));
+        }
     }
-    assert_int_equal(map_of(cluster, 0)->notify, map_of(cluster, 1)->notify);
     assert_string_equal(map_of(cluster, 0)->settings[SETTING_MAXMEMORY].text,
                         map_of(cluster, 1)->settings[SETTING_MAXMEMORY].text);
+    buf_done(&pages[0]);
+    buf_done(&pages[1]);
+    buf_done(&after);
 }
 
 static void equal_versions_mean_equal_users_whatever_pages_are_late_or_repeated(void **state)
@@ -614,6 +652,222 @@ static void no_damaged_page_or_directory_harms_the_state(void **state)
     cluster_free(cluster);
 }
 
+/* ---- patches ---- */
+
+/* Fetches a patch from shard 0 if there is one, and else a page. */
+static void fetch_exact(struct cluster *cluster, struct page *page)
+{
+    struct buf patch = {0};
+    fetch(cluster, 0, page);
+    page->is_exact = true;
+    if (shared_history_put_patch(&cluster->histories[0],
+                                 shared_items_exact_version(map_of(cluster, 1)), &patch)) {
+        buf_clear(&page->bytes);
+        buf_append_slice(&page->bytes, buf_slice(&patch));
+    }
+    buf_done(&patch);
+}
+
+static void change_at_first(struct cluster *cluster, const char *name, const char *line)
+{
+    struct buf arguments = {0};
+    const struct command_row *row = command_row_named(text(name));
+    struct command command =
+        command_of(row->newest.number != 0 ? row->newest.number : row->number, line, &arguments);
+    command.options |= OPTION_SHARED;
+    assert_int_equal(apply(&cluster->shards[0], command).status, 0);
+    note(cluster, 0, text(""));
+    buf_done(&arguments);
+}
+
+/* Returns whether one patch was enough. */
+static bool catch_up(struct cluster *cluster)
+{
+    struct page page = {0};
+    do {
+        fetch_exact(cluster, &page);
+        assert_int_equal(deliver(cluster, 1, &page).integer, 1);
+    } while (shard_users_version(map_of(cluster, 1)).complete < page.version);
+    const bool is_patch = shared_items_is_patch(buf_slice(&page.bytes));
+    assert_same_items(cluster);
+    page_done(&page);
+    return is_patch;
+}
+
+static struct cluster *cluster_with_exact_copy(uint64_t seed)
+{
+    struct cluster *cluster = cluster_assembled(seed);
+    change_at_first(cluster, "acl|setuser", "setuser first");
+    assert_false(catch_up(cluster));
+    return cluster;
+}
+
+/* Some of these commands fail, and change nothing. */
+static void change_any_kind(struct cluster *cluster)
+{
+    char line[1024];
+    const unsigned name = (unsigned)prng_between(&cluster->chance, 0, 2);
+    const uint64_t word = prng_between(&cluster->chance, 0, 50);
+    const uint64_t kind = prng_between(&cluster->chance, 0, 39);
+    const char *command = "ft.synupdate";
+    (void)snprintf(line, sizeof line, "i%u g %0400" PRIu64 " %0300" PRIu64, name, word, word);
+    if (kind < 8) {
+        change_something(cluster);
+        note(cluster, 0, text(""));
+        return;
+    }
+    if (kind < 12) {
+        command = "kv.trust";
+        (void)snprintf(line, sizeof line, kind < 10 ? "revoke %064" PRIu64 : "disconnect u%" PRIu64,
+                       word);
+    } else if (kind < 18) {
+        command = kind < 16 ? "ft.create" : "ft.alter";
+        (void)snprintf(line, sizeof line, "i%u SCHEMA %sf%" PRIu64 " TAG", name,
+                       kind < 16 ? "" : "ADD ", word);
+    } else if (kind < 20) {
+        command = kind == 18 ? "ft.aliasupdate" : "ft.dropindex";
+        (void)snprintf(line, sizeof line, "%si%u", kind == 18 ? "alias " : "", name);
+    }
+    change_at_first(cluster, command, line);
+}
+
+static void equal_versions_mean_equal_items_whatever_patches_are_late_or_repeated(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_with_exact_copy(7);
+    struct page pages[3] = {0};
+    unsigned patches = 0;
+    for (unsigned step = 0; step < 1500; step++) {
+        struct page *page = &pages[prng_between(&cluster->chance, 0, 2)];
+        /* Now and then, shard 1 misses more than the history holds. */
+        for (uint64_t count = step % 500 == 250 ? 400 : prng_between(&cluster->chance, 0, 2);
+             count > 0; count--) {
+            change_any_kind(cluster);
+        }
+        if (page->version == 0 || prng_chance(&cluster->chance, 2, 3)) {
+            fetch_exact(cluster, page);
+        }
+        const struct reply_value taken = deliver(cluster, 1, page);
+        assert_int_equal(taken.kind, VALUE_INTEGER);
+        patches += taken.integer == 1 && shared_items_is_patch(buf_slice(&page->bytes));
+        if (shard_users_version(map_of(cluster, 0)).complete ==
+            shard_users_version(map_of(cluster, 1)).complete) {
+            assert_same_items(cluster);
+        }
+    }
+    assert_true(patches > 300);
+    for (size_t i = 0; i < 3; i++) {
+        page_done(&pages[i]);
+    }
+    cluster_free(cluster);
+}
+
+static void a_patch_alters_an_index_and_recreates_a_dropped_one(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_with_exact_copy(1);
+    change_at_first(cluster, "ft.create", "i SCHEMA a TEXT");
+    assert_true(catch_up(cluster));
+    const uint64_t created = catalog_creation(map_of(cluster, 1), text("i"));
+    change_at_first(cluster, "ft.alter", "i SCHEMA ADD b TEXT");
+    change_at_first(cluster, "acl|setuser", "setuser other");
+    assert_true(catch_up(cluster));
+    assert_int_equal(catalog_creation(map_of(cluster, 1), text("i")), created);
+    /* These two become one step, as in a transaction. */
+    change_index(cluster, "ft.dropindex", "i");
+    change_at_first(cluster, "ft.create", "i SCHEMA a TEXT b TEXT c TEXT");
+    assert_true(catch_up(cluster));
+    assert_true(catalog_creation(map_of(cluster, 1), text("i")) > created);
+    cluster_free(cluster);
+}
+
+static void a_shard_passes_on_the_steps_that_it_has_received(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_with_exact_copy(1);
+    struct buf patches[COUNT] = {0};
+    change_at_first(cluster, "acl|setuser", "setuser a");
+    const uint64_t between = shard_users_version(map_of(cluster, 0)).complete;
+    change_at_first(cluster, "acl|deluser", "deluser a");
+    assert_true(catch_up(cluster));
+    for (size_t i = 0; i < COUNT; i++) {
+        assert_true(shared_history_put_patch(&cluster->histories[i], between, &patches[i]));
+    }
+    assert_true(slice_equal(buf_slice(&patches[0]), buf_slice(&patches[1])));
+    /* After a snapshot, a server cannot know what it has missed. */
+    shared_history_note(&cluster->histories[0], map_of(cluster, 0), 1000, text(""));
+    assert_false(shared_history_put_patch(&cluster->histories[0], between, &patches[0]));
+    buf_done(&patches[0]);
+    buf_done(&patches[1]);
+    cluster_free(cluster);
+}
+
+static void a_copy_that_a_restore_has_edited_takes_no_patch(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_with_exact_copy(1);
+    struct page page = {0};
+    change_at_first(cluster, "acl|setuser", "setuser second");
+    fetch_exact(cluster, &page);
+    assert_true(shared_items_is_patch(buf_slice(&page.bytes)));
+    map_put_in(&kv_store(cluster->shards[1].kv)->map, USERS_DATABASE, text("first"), text("on"));
+    assert_int_equal(deliver(cluster, 1, &page).integer, 0);
+    assert_false(catch_up(cluster));
+    change_at_first(cluster, "acl|setuser", "setuser third");
+    assert_true(catch_up(cluster));
+    page_done(&page);
+    cluster_free(cluster);
+}
+
+static void an_entry_of_the_last_release_cannot_have_a_patch(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_with_exact_copy(1);
+    struct page page = {0};
+    change_at_first(cluster, "acl|setuser", "setuser second");
+    fetch_exact(cluster, &page);
+    page.is_exact = false;
+    assert_int_equal(deliver(cluster, 1, &page).kind, VALUE_ERROR);
+    struct command command = command_call(call_row(SHARD_NUMBER), 0, text(""));
+    assert_int_equal(command_level(&command), LEVEL_SHARDS);
+    command.last = SHARED_IS_EXACT;
+    assert_true(command_level(&command) > LEVEL_SHARDS);
+    page_done(&page);
+    cluster_free(cluster);
+}
+
+static void no_damaged_patch_harms_the_state(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_with_exact_copy(1);
+    struct page page = {0};
+    change_at_first(cluster, "ft.create", "i SCHEMA a TEXT");
+    for (unsigned i = 0; i < 12; i++) {
+        char line[512];
+        (void)snprintf(line, sizeof line, "i g %0400u", i);
+        change_at_first(cluster, "ft.synupdate", line);
+    }
+    assert_true(catch_up(cluster));
+    change_at_first(cluster, "ft.synupdate", "i g word");
+    change_at_first(cluster, "acl|deluser", "deluser first");
+    change_at_first(cluster, "kv.config", "maxmemory 1mb changes-stream __shard__:c");
+    fetch_exact(cluster, &page);
+    assert_true(page.bytes.size < 400);
+    struct driver before = restored_copy(&cluster->shards[1]);
+    for (size_t bit = 0; bit < 8 * page.bytes.size; bit++) {
+        page.bytes.data[bit / 8] ^= (uint8_t)(1 << bit % 8);
+        (void)deliver(cluster, 1, &page);
+        page.bytes.data[bit / 8] ^= (uint8_t)(1 << bit % 8);
+        struct driver copy = restored_copy(&cluster->shards[1]);
+        driver_done(&copy);
+        restore(cluster, 1, restored_copy(&before));
+    }
+    assert_true(catch_up(cluster));
+    driver_done(&before);
+    page_done(&page);
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -635,6 +889,12 @@ int main(void)
         cmocka_unit_test(a_shard_that_missed_the_drop_of_an_index_does_not_extend_it),
         cmocka_unit_test(equal_versions_mean_equal_users_whatever_pages_are_late_or_repeated),
         cmocka_unit_test(no_damaged_page_or_directory_harms_the_state),
+        cmocka_unit_test(equal_versions_mean_equal_items_whatever_patches_are_late_or_repeated),
+        cmocka_unit_test(a_patch_alters_an_index_and_recreates_a_dropped_one),
+        cmocka_unit_test(a_shard_passes_on_the_steps_that_it_has_received),
+        cmocka_unit_test(a_copy_that_a_restore_has_edited_takes_no_patch),
+        cmocka_unit_test(an_entry_of_the_last_release_cannot_have_a_patch),
+        cmocka_unit_test(no_damaged_patch_harms_the_state),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -166,12 +166,6 @@ void catalog_put_synonym_tree(struct map *map, struct slice index, struct slice 
     synonym_tree_store(map, key_of(CATALOG_SYNONYMS, index, key), list);
 }
 
-bool catalog_add_to_synonym_tree(struct map *map, struct slice index, struct slice list)
-{
-    uint8_t key[KEY_ROOM];
-    return synonym_tree_add(map, key_of(CATALOG_SYNONYMS, index, key), list, SYNONYM_LIST_SIZE_MAX);
-}
-
 void catalog_put_command(enum catalog_kind kind, const struct catalog_entry *entry,
                          bool may_skip_scan, struct buf *words)
 {
@@ -245,6 +239,25 @@ bool shards_accept_synonyms(const struct map *map, struct slice old_list, struct
            check_item(list.size, newest_revision(list) > newest_revision(old_list), error);
 }
 
+bool catalog_add_to_synonym_tree(struct map *map, struct slice index, struct slice list,
+                                 struct search_error *error)
+{
+    uint8_t key[KEY_ROOM];
+    const size_t size_max =
+        map->shard.is_set ? (size_t)SHARED_VALUE_SIZE_MAX : SYNONYM_LIST_SIZE_MAX;
+    if (!shards_accept_synonyms(map, slice_of(NULL, 0), list, error)) {
+        return false;
+    }
+    const bool fits = synonym_tree_add(map, key_of(CATALOG_SYNONYMS, index, key), list, size_max);
+    if (!fits && map->shard.is_set) {
+        return check_item(size_max + 1, false, error);
+    }
+    if (!fits) {
+        synonym_list_fail_too_large(error);
+    }
+    return fits;
+}
+
 /* ---- with shards: copies at the other shards ---- */
 
 static bool name_is_valid(struct slice name)
@@ -284,8 +297,24 @@ static bool item_is_valid(struct slice key, struct slice value)
                : key.data[0] == CATALOG_SYNONYMS && synonyms_are_valid(value);
 }
 
+/* A whole copy has stored a plain list. */
+static void add_synonyms(struct map *map, struct slice key, struct slice added)
+{
+    struct item item;
+    if (key.data[0] != CATALOG_SYNONYMS ||
+        map_find_stored(map, INDEXES_DATABASE, key, &item) == NULL) {
+        return;
+    }
+    if (!index_item_is_tree(&item)) {
+        synonym_tree_store(map, key, item.value);
+    }
+    (void)synonym_tree_add(map, key, added, SHARED_VALUE_SIZE_MAX);
+}
+
 const struct catalog_hooks catalog_hooks = {
     .is_valid = item_is_valid,
     .size = index_item_size,
-    .flatten = synonym_trees_flatten,
+    .value = index_item_value,
+    .list_added = synonym_tree_list_added,
+    .add = add_synonyms,
 };

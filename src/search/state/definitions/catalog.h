@@ -67,7 +67,8 @@ size_t catalog_synonyms_size(const struct map *map, struct slice index);
 
 /* These are synonym_tree_store and synonym_tree_add for an index. */
 void catalog_put_synonym_tree(struct map *map, struct slice index, struct slice list);
-bool catalog_add_to_synonym_tree(struct map *map, struct slice index, struct slice list);
+bool catalog_add_to_synonym_tree(struct map *map, struct slice index, struct slice list,
+                                 struct search_error *error);
 
 /* Appends the FT.CREATE or FT.ALIASUPDATE that recreates the entry: all its words, each with its
  * size. Omits SKIPINITIALSCAN unless `may_skip_scan`, since it would exclude keys that were copied

@@ -91,10 +91,9 @@ static void update_synonyms(struct catalog_change *change, struct reader words, 
     if (spend_on_synonyms(store, plain.definition.size, words, reply) &&
         synonym_list_update(plain.definition, words, map->revision, &list, &change->error)) {
         if (!has_list || plain.definition.size > 0) {
-            store_synonyms(change, buf_slice(&list), store->is_newest && !map->shard.is_set);
-        } else if (spend_work(store, list.size * WORK_TREE_SYNONYM_BYTE, reply) &&
-                   !catalog_add_to_synonym_tree(map, change->index, buf_slice(&list))) {
-            synonym_list_fail_too_large(&change->error);
+            store_synonyms(change, buf_slice(&list), store->is_newest);
+        } else if (spend_work(store, list.size * WORK_TREE_SYNONYM_BYTE, reply)) {
+            (void)catalog_add_to_synonym_tree(map, change->index, buf_slice(&list), &change->error);
         }
     }
     buf_done(&list);

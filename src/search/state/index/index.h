@@ -124,7 +124,9 @@ struct search_index {
     uint64_t created;       /* the revision of its FT.CREATE */
     struct analyzer *analyzer;
     struct synonym_table *synonyms; /* those that a query has used last; or NULL */
-    uint64_t seed;                  /* of its hash tables */
+    uint64_t synonyms_key;          /* with shards, a cache: search/state/merge/steps.c */
+    uint64_t synonyms_hash;
+    uint64_t seed; /* of its hash tables */
     uint64_t fingerprint_seed;
     bool is_private; /* It exists only for one search on a fork. */
     enum index_state state;

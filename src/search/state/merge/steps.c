@@ -1,24 +1,43 @@
 #include "search/state/merge/steps.h"
 
 #include "base/hash.h"
+#include "search/state/index/engine.h"
 #include "search/state/index/hold.h"
 #include "search/state/merge/merge.h"
 #include "search/state/merge/part.h"
 #include "store/commands/arguments.h"
 
+/* One shard may have a tree where another has a plain list, so this hashes the plain list. The
+ * index, if this server has it, remembers the result until the catalog changes. */
+static uint64_t hash_synonyms(const struct search *search, uint64_t seed)
+{
+    const struct map *map = &search->store->map;
+    const struct catalog_entry entry = {search->name, search->schema->definition};
+    const uint64_t key = seed + map_items_digest(map, INDEXES_DATABASE);
+    struct search_index *index = engine_find(search->store->search, &entry);
+    if (index != NULL && index->synonyms_key == key) {
+        return index->synonyms_hash;
+    }
+    struct buf room = {0};
+    const struct slice list = catalog_synonyms(map, search->name, &room);
+    const uint64_t hash = list.size == 0 ? seed : hash_bytes_seeded(list.data, list.size, seed);
+    buf_done(&room);
+    index = engine_find(search->store->search, &entry); /* The search may have paused. */
+    if (index != NULL) {
+        index->synonyms_key = key;
+        index->synonyms_hash = hash;
+    }
+    return hash;
+}
+
 /* Hashes everything that affects how a query is interpreted. The shards' hashes differ while a
  * change is spreading, and their parts must not be merged then. */
 static uint64_t hash_definition(const struct search *search)
 {
-    const struct map *map = &search->store->map;
-    struct catalog_entry synonyms = {0};
-    (void)catalog_get(map, CATALOG_SYNONYMS, search->name, &synonyms);
-    const struct slice texts[] = {search->name, search->schema->definition, synonyms.definition};
-    uint64_t hash = (uint64_t)map->settings[SETTING_SEARCH_DIALECT].number;
-    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
-        hash = texts[i].size == 0 ? hash : hash_bytes_seeded(texts[i].data, texts[i].size, hash);
-    }
-    return hash;
+    const struct slice definition = search->schema->definition;
+    uint64_t hash = (uint64_t)search->store->map.settings[SETTING_SEARCH_DIALECT].number;
+    hash = hash_bytes_seeded(search->name.data, search->name.size, hash);
+    return hash_synonyms(search, hash_bytes_seeded(definition.data, definition.size, hash));
 }
 
 static struct slice take_last_argument(struct reader *arguments)
