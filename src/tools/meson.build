@@ -239,6 +239,7 @@ tools_sources = files(
     'shell/status/commands_health.c',
     'shell/status/info.c',
     'shell/status/overview.c',
+    'shell/status/shard_summary.c',
     'shell/status/status.c',
     'shell/table.c',
     'shell/top/top.c',

@@ -390,7 +390,9 @@ def a_schedule_continues_while_a_shard_is_down(env: Environment) -> None:
     expect(len(list(place.glob("shard-*/*.backup"))) <= 6, "backups pile up")
     tool(env, "verify", place)
     shards.succeed("kv.backup", "forget")
-    expect(b"backup@" not in shards.run("health").stdout, "a shard still has its note")
+    for number in range(2):
+        health = shards.run("--shard", str(number), "health").stdout
+        expect(b"backup@" not in health, "a shard still has its note", health)
 
 
 if __name__ == "__main__":

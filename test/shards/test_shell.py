@@ -58,14 +58,14 @@ def administration_covers_all_shards_from_one_address(env: Environment) -> None:
     expect_equal([(one["shard"], one["members"][0]["address"], one["members"][0]["keys"])
                   for one in status], [(0, addresses[0], 1), (1, addresses[1], 0)])
     expect_equal(client.json("--shard", "0", "status")["members"][0]["address"], addresses[0])
-    expect_equal(client.out("health"), "Shard 0:\nOK, the shard serves reads and writes\n\n"
-                 "Shard 1:\nOK, the shard serves reads and writes\n")
+    expect_equal(client.out("health"), "Shards 0-1: OK, the shard serves reads and writes\n")
     listed = client.json("shard", "list")["shards"]
     expect_equal([(one["state"], one["slots"], one["leader"], one["keys"]) for one in listed],
                  [("serving", [[0, 8191]], 1, 1), ("serving", [[8192, 16383]], 1, 0)])
     expect(all(one["memory_bytes"] > 0 for one in listed), "no memory", listed)
-    expect(re.search(rf"1 +serving +8192-16383 +0 .* {addresses[1]}", client.out("shard", "list")),
-           "no row")
+    expect(re.search(r"1 +serving +8192-16383 +0 .* 1 of 1", client.out("shard", "list")), "no row")
+    expect(f"{addresses[1]} is the leader" in client.out("--shard", "1", "shard", "list"),
+           "no members")
     client.run("config", "set", "log-level", "warn")
     expect_equal(client.out("config", "set", "maxmemory", "200mb"), "OK, for the whole cluster\n")
     for number in range(2):
@@ -75,6 +75,49 @@ def administration_covers_all_shards_from_one_address(env: Environment) -> None:
     expect(all(server.snapshots() for server in shards.servers), "a shard has no snapshot")
     for words in (["member", "list"], ["upgrade"], ["upgrade", "finish"]):
         expect_equal([one["shard"] for one in client.json(*words)["shards"]], [0, 1])
+
+
+@case(timeout=180)
+def sixteen_shards_fit_a_terminal_and_their_problems_show(env: Environment) -> None:
+    shards = Shards(env, 16)
+    large = shards.clusters[1] = env.witness_cluster(start=False, arguments=["--shard", "1"])
+    client = Client(env, shards.start().text)
+    for number in range(16):
+        shards.ask(number, "SET", shards.key_of(number, "user:"), "x" * (100 + number))
+
+    def show(*words: str, status: int = 0) -> str:
+        return "".join(client.run(*words, status=status))
+
+    wait_until(lambda: show("health") == "Shards 0-15: OK, the shard serves reads and writes\n", 30,
+               "all shards are healthy")
+    for words in ["status"], ["shard", "list"], ["top"]:
+        lines = show(*words).splitlines()
+        expect(len(lines) <= 24 and max(map(len, lines)) <= 80, "it does not fit", words, lines)
+    leader, witness = large.wait_leader(), large.servers[2]
+    expect(re.search(rf"(?m)^ +1 +\d+ .*\*{leader.address} .*\+{witness.address}$", show("status")),
+           "the roles are missing", show("status"))
+    expect("DIGEST" in show("--shard", "1", "status"), "no details")
+    top = show("top")
+    expect(re.match(r"17 of 17 servers and 1 witness, .* 16 keys\n", top)
+           and re.search(rf"KEYS\n +115 +string +{shards.key_of(15, 'user:')}\n", top)
+           and re.search(r"100% +16 +user:\n", top), "no sums", top)
+    with Terminal(env, shards, env.folder, "top") as terminal:
+        for _ in range(2):
+            terminal.wait_for("17 of 17 servers")
+
+    witness.kill()
+    shards.clusters[7].stop()
+    wanted = ["\nShards 0-6, 8-15: shard_unavailable: shard 7 ", "\nShard 1: member_away: ",
+              "\nShard 7: Error: no server could be reached"]
+    wait_until(lambda: all(line in show("health", status=3) for line in wanted), 30, "health")
+    wanted += [f"!{witness.address}", f"!{shards.clusters[7].servers[0].address}"]
+    for words, parts in [(["status"], wanted),
+                         (["shard", "list"], ["2 of 3", f"{witness.address} is unreachable",
+                                              "7  unreachable", "Shard 7: no server"])]:
+        text = show(*words, status=3)
+        expect(all(part in text for part in parts) and text.count("\n") <= 24, "it shows", text)
+    top = show("top", status=3)
+    expect("15 keys" in top and "Shard 7: no server" in top, "the shard is not named", top)
 
 
 @case(timeout=60)
@@ -202,7 +245,7 @@ def a_failover_is_followed_and_witnesses_are_shown(env: Environment) -> None:
     members = client.json("shard", "list")["shards"][1]["members"]
     expect_equal(sorted(str(member["witness"]) for member in members), ["False", "None", "True"])
     out = client.out("health")
-    expect(out.count("OK, the shard serves") == 2, "a shard does not serve", out)
+    expect("Shards 0-1: OK, the shard serves" in out, "a shard does not serve", out)
     leader = shards.await_leader(0)
     client.run("--shard", "0", "leader", "transfer")
     expect(shards.await_leader(0) is not leader, "the leader is the same")

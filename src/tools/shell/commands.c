@@ -484,7 +484,7 @@ static const struct cli_command own_commands[] = {
         .arguments = "list|assemble|check|move|split|cancel ...",
         .help = "Show, assemble, move and split shards, or check applications for them",
         .details =
-            "    shard list           each shard's slots, keys, memory, load and members\n"
+            "    shard list           each shard's state, slots, keys, memory and load\n"
             "    shard assemble       assigns the slots; --cluster must list every shard\n"
             "    shard check [reset]  what would fail with shards, as check-slots counts it\n"
             "    shard move N FROM TO moves the member of shard N to another host\n"

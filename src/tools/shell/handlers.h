@@ -47,6 +47,9 @@ enum exit_status commands_login_run(struct cli *cli, const struct cli_call *call
 
 enum exit_status top_run(struct cli *cli, const struct cli_call *call);
 
+/* Shows the sums of all shards, as text. */
+enum exit_status top_run_on_all_shards(struct cli *cli, const struct cli_call *call);
+
 /* ---- tools/backup/commands_backup.c ---- */
 
 enum exit_status commands_backup_run(struct cli *cli, const struct cli_call *call);

@@ -5,6 +5,8 @@
 #include "base/number.h"
 #include "config/config_file.h"
 #include "tools/shell/data_commands/notes.h"
+#include "tools/shell/handlers.h"
+#include "tools/shell/status/shard_summary.h"
 
 #include <stdlib.h>
 
@@ -70,10 +72,12 @@ static const struct row {
     enum changes changes;
     bool is_of_database; /* The row applies only in database 0. */
     enum scope (*choose)(const struct cli *cli, const struct cli_call *call); /* replaces `scope` */
+    /* With SCOPE_EACH: prints one text for all shards, instead of a section for each. */
+    enum exit_status (*summarize)(struct cli *cli, const struct cli_call *call);
 } rows[] = {
-    {"status", .scope = SCOPE_EACH},
-    {"health", .scope = SCOPE_EACH},
-    {"top", .scope = SCOPE_EACH},
+    {"status", .scope = SCOPE_EACH, .summarize = shard_summary_status},
+    {"health", .scope = SCOPE_EACH, .summarize = shard_summary_health},
+    {"top", .scope = SCOPE_EACH, .summarize = top_run_on_all_shards},
     {"upgrade", "", .scope = SCOPE_EACH},
     {"upgrade", "finish", .scope = SCOPE_EACH, .changes = CHANGES_CLUSTER},
     {"snapshot", "", .scope = SCOPE_EACH, .changes = CHANGES_SERVERS},
@@ -345,8 +349,12 @@ static enum exit_status run_undecided(struct cli *cli, const struct cli_call *ca
 static enum exit_status run_on_all_known(struct cli *cli, const struct cli_call *call)
 {
     uint32_t count = 0;
+    const struct row *row = row_of(cli, call);
+    if (row->summarize != NULL && !cli->output.json) {
+        return row->summarize(cli, call);
+    }
     const bool may_guess =
-        shard_directory_is_confirmed(cli->client) || row_of(cli, call)->changes != CHANGES_CLUSTER;
+        shard_directory_is_confirmed(cli->client) || row->changes != CHANGES_CLUSTER;
     const int status = may_guess ? 0 : kvapp_shard_count(cli->client, &count);
     return status == 0 ? each_shard_run(cli, call) : cli_show_error(cli, status);
 }

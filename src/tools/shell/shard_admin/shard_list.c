@@ -152,8 +152,7 @@ static const struct column columns[] = {
     {"MEMORY", "memory_bytes", COLUMN_SIZE},
     {"OPS/S", "commands_per_second", COLUMN_NUMBER},
     {"CPU", "leader_cpu_percent", COLUMN_PERCENT},
-    {"LEADER", "leader", COLUMN_TEXT},
-    {"MEMBERS", "members", COLUMN_TEXT},
+    {"MEMBERS", "members", COLUMN_NUMBER},
     {0},
 };
 
@@ -196,21 +195,27 @@ static json_t *shard_json(const struct cli *cli, const struct shard *shard)
         split_progress_json(&shard->split));
 }
 
-/* The table names servers by their addresses. */
-static json_t *shard_cells(const struct cli *cli, const struct shard *shard)
+/* Addresses and several ranges would not fit into 80 columns. So the members get lines of their
+ * own: all of a chosen shard, and otherwise those that have not replied. */
+static json_t *shard_cells(const struct cli *cli, const struct shard *shard, struct buf *lines)
 {
     json_t *row = shard_json(cli, shard);
-    struct buf text = {0};
+    const size_t ranges = json_array_size(json_object_get(row, "slots"));
+    size_t reachable = 0;
     for (size_t i = 0; i < shard->member_count; i++) {
         const struct kvapp_member *member = &shard->members[i];
-        buf_print(&text, "%s%s%s", i == 0 ? "" : ", ", member->address,
-                  !member->reachable ? " (unreachable)"
-                  : member->witness  ? " (witness)"
-                                     : "");
+        reachable += member->reachable;
+        if (scope_is_chosen(cli) || (!member->reachable && shard->state != UNREACHABLE)) {
+            buf_print(lines, "Shard %u: %s is %s\n", shard->number, member->address,
+                      !member->reachable        ? "unreachable"
+                      : member == shard->leader ? "the leader"
+                      : member->witness         ? "a witness"
+                                                : "a follower");
+        }
     }
-    output_set(row, "members", text.size == 0 ? json_null() : table_cell(&text));
-    if (shard->leader != NULL) {
-        output_set(row, "leader", output_json_text(shard->leader->address));
+    output_set(row, "members", json_sprintf("%zu of %zu", reachable, shard->member_count));
+    if (ranges > 1 && !scope_is_chosen(cli)) {
+        output_set(row, "slots", json_sprintf("%zu ranges", ranges));
     }
     return row;
 }
@@ -223,7 +228,7 @@ static enum exit_status list(struct cli *cli, unsigned first, size_t end)
     json_t *array = json_array();
     enum exit_status worst = EXIT_DONE;
     struct buf problems = {0};
-    struct buf splits = {0};
+    struct buf lines = {0};
     for (unsigned number = first; number < end; number++) {
         struct shard *shard = memory_new(1, sizeof *shard);
         *shard = (struct shard){.number = number, .state = UNREACHABLE};
@@ -235,8 +240,9 @@ static enum exit_status list(struct cli *cli, unsigned first, size_t end)
         if (shard->state == UNREACHABLE || shard->state == UNASSEMBLED) {
             buf_print(&problems, "Shard %u: %s\n", number, kvapp_client_error(root));
         }
-        split_progress_put_lines(&shard->split, &splits);
-        output_add(array, cli->output.json ? shard_json(cli, shard) : shard_cells(cli, shard));
+        split_progress_put_lines(&shard->split, &lines);
+        output_add(array,
+                   cli->output.json ? shard_json(cli, shard) : shard_cells(cli, shard, &lines));
         worst = states[shard->state].exit_status > worst ? states[shard->state].exit_status : worst;
         free(shard);
     }
@@ -245,15 +251,15 @@ static enum exit_status list(struct cli *cli, unsigned first, size_t end)
                     json_pack("{s:b, s:O}", "ok", worst == EXIT_DONE, "shards", array));
     } else {
         table_print(cli->output.out, columns, array);
-        if (splits.size > 0) {
-            (void)fprintf(cli->output.out, "\n%.*s", SLICE_ARGS(buf_slice(&splits)));
+        if (lines.size > 0) {
+            (void)fprintf(cli->output.out, "\n%.*s", SLICE_ARGS(buf_slice(&lines)));
         }
         (void)fflush(cli->output.out);
         output_write(cli->output.complaints, buf_slice(&problems));
     }
     json_decref(array);
     buf_done(&problems);
-    buf_done(&splits);
+    buf_done(&lines);
     return worst;
 }
 

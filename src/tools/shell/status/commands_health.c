@@ -189,12 +189,19 @@ static bool names_member(const struct kvapp_finding *finding)
     return at != NULL;
 }
 
-void commands_health_print(FILE *out, const struct cluster_health *health)
+void commands_health_print(FILE *out, const struct cluster_health *health, bool is_summary)
 {
     for (size_t i = 0; i < health->count; i++) {
         const struct kvapp_finding *finding = &health->findings[i];
+        if (is_summary && strcmp(finding->problem, "shard_problem") == 0) {
+            continue;
+        }
+        /* Without its node, such a line is the same for all shards that report it. */
+        const bool is_of_others =
+            is_summary && (strcmp(finding->problem, "shard_unavailable") == 0 ||
+                           strcmp(finding->problem, "shard_users_behind") == 0);
         (void)fprintf(out, "%s: ", finding->problem);
-        if (!names_member(finding) && strcmp(finding->problem, PROTECTIONS) != 0 &&
+        if (!is_of_others && !names_member(finding) && strcmp(finding->problem, PROTECTIONS) != 0 &&
             strcmp(finding->problem, BLOCKED) != 0) {
             (void)fprintf(out, "node %llu: ", (unsigned long long)finding->member);
         }
@@ -346,9 +353,11 @@ enum exit_status commands_health_run(struct cli *cli, const struct cli_call *cal
                       "members", members_json(&servers, &health)));
     } else {
         print_verdict(cli, &health, failure, &overview);
-        commands_health_print(cli->output.out, &health);
-        print_backup(cli->output.out, &health);
-        overview_print_archive(cli->output.out, &overview);
+        commands_health_print(cli->output.out, &health, cli->shards.is_one_of_all);
+        if (!cli->shards.is_one_of_all) {
+            print_backup(cli->output.out, &health);
+            overview_print_archive(cli->output.out, &overview);
+        }
     }
     return is_well ? EXIT_DONE : EXIT_NOT;
 }

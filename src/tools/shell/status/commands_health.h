@@ -23,8 +23,9 @@ struct cluster_health {
 void commands_health_collect(struct cli *cli, const struct kvapp_member *members, size_t count,
                              struct cluster_health *ret_health);
 
-/* Prints a line for each finding. */
-void commands_health_print(FILE *out, const struct cluster_health *health);
+/* Prints a line for each finding. In a summary of all shards, it omits what only repeats the
+ * findings of another shard. */
+void commands_health_print(FILE *out, const struct cluster_health *health, bool is_summary);
 json_t *commands_health_json(const struct cluster_health *health);
 
 #endif

@@ -149,6 +149,13 @@ static void print_count(FILE *out, const char *before, uint64_t count, const cha
     (void)fprintf(out, "%s%" PRIu64 " %s%s", before, count, noun, count == 1 ? "" : "s");
 }
 
+static bool is_thrashing(const uint64_t *numbers)
+{
+    return numbers[OVERVIEW_EVICTED] >= THRASHING_MIN &&
+           numbers[OVERVIEW_MISSES] >= THRASHING_MIN &&
+           numbers[OVERVIEW_MISSES] > numbers[OVERVIEW_HITS];
+}
+
 static void print_cache(FILE *out, const struct overview *overview)
 {
     const uint64_t *numbers = overview->numbers;
@@ -162,8 +169,7 @@ static void print_cache(FILE *out, const struct overview *overview)
                       100 * (double)numbers[OVERVIEW_HITS] / (double)reads);
     }
     print_count(out, ", ", numbers[OVERVIEW_EVICTED], "eviction");
-    if (numbers[OVERVIEW_EVICTED] >= THRASHING_MIN && numbers[OVERVIEW_MISSES] >= THRASHING_MIN &&
-        numbers[OVERVIEW_MISSES] > numbers[OVERVIEW_HITS]) {
+    if (is_thrashing(numbers)) {
         (void)fprintf(out, "; most reads miss, so consider %s",
                       numbers[OVERVIEW_LIMIT] > 0 ? "raising maxmemory" : "adding memory");
     }
@@ -300,6 +306,21 @@ size_t overview_print(FILE *out, const struct overview *overview, bool always)
         }
     }
     return lines;
+}
+
+void overview_print_troubles(FILE *out, const struct overview *overview)
+{
+    const bool is_troubled[PARTS] = {
+        [CACHE] = is_thrashing(overview->numbers),
+        [SEARCH] = overview->numbers[OVERVIEW_INVALID_KEYS] > 0,
+        [MIGRATION] = overview->numbers[OVERVIEW_BROKEN_LINKS] > 0,
+    };
+    for (enum part part = CACHE; part < PARTS; part++) {
+        if (is_troubled[part] && is_used(overview, part)) {
+            printers[part](out, overview);
+            (void)fputc('\n', out);
+        }
+    }
 }
 
 /* ---- JSON ---- */

@@ -66,6 +66,9 @@ uint64_t overview_add(struct overview *overview, struct cli *cli, const char *me
  * for memory and clients. Returns the number of lines. */
 size_t overview_print(FILE *out, const struct overview *overview, bool always);
 
+/* Prints only the lines that show a problem. */
+void overview_print_troubles(FILE *out, const struct overview *overview);
+
 /* Returns `text`, such as "7.4 KiB". */
 const char *overview_describe_size(uint64_t bytes, char text[SIZE_TEXT]);
 

@@ -11,6 +11,7 @@
 #include "tools/shell/status/overview.h"
 #include "tools/shell/table.h"
 
+#include "base/amounts.h"
 #include "base/limits.h"
 #include "tools/shell/status/cluster_map.h"
 
@@ -134,6 +135,55 @@ static void print_table(struct cli *cli, const struct kvapp_member *members, siz
     buf_done(&denials);
 }
 
+/* Returns by how many committed entries the slowest member that has replied is behind. */
+static uint64_t lag_of(const struct kvapp_member *members, size_t count)
+{
+    uint64_t newest = 0;
+    uint64_t oldest = UINT64_MAX;
+    for (const struct kvapp_member *member = members; member < members + count; member++) {
+        if (member->reachable) {
+            newest = larger(newest, member->commit_index);
+            oldest = least(oldest, member->witness ? member->last_index : member->applied_index);
+        }
+    }
+    return minus(newest, oldest);
+}
+
+static bool have_diverged(const struct kvapp_member *a, const struct kvapp_member *b)
+{
+    return a->reachable && b->reachable && !a->witness && !b->witness &&
+           a->applied_index == b->applied_index && a->digest != b->digest;
+}
+
+/* A shard's line in the table of all shards. The members keep their order after a failover. */
+static void print_row(struct cli *cli, const struct kvapp_member *members, size_t count, bool any)
+{
+    const uint64_t leader = status_leader(members, count);
+    struct buf problems = {0};
+    (void)fprintf(cli->output.out, "%5u %4llu ", cli->connection->options.shard,
+                  (unsigned long long)lag_of(members, count));
+    for (const struct kvapp_member *member = members; member < members + count; member++) {
+        const char mark = !member->reachable     ? '!'
+                          : member->id == leader ? '*'
+                          : member->witness      ? '+'
+                                                 : ' ';
+        (void)fprintf(cli->output.out, " %c%s", mark, member->address);
+        if (any && !member->reachable) {
+            (void)cluster_map_explain_denial(cli, member, &problems);
+        }
+        for (const struct kvapp_member *other = members; other < member; other++) {
+            if (have_diverged(other, member)) {
+                buf_print(&problems, "%s and %s have different digests\n", other->address,
+                          member->address);
+            }
+        }
+    }
+    (void)fputc('\n', cli->output.out);
+    (void)fflush(cli->output.out);
+    output_write(cli->output.complaints, buf_slice(&problems));
+    buf_done(&problems);
+}
+
 static void print_json(struct output *output, const struct kvapp_member *members, size_t count,
                        const uint64_t *etcd_keys, json_t *problems, const struct overview *overview,
                        const struct split_progress *split, const char *denial)
@@ -247,8 +297,15 @@ enum exit_status status_run(struct cli *cli, const struct cli_call *call)
         return any ? EXIT_DONE : EXIT_NO_ANSWER;
     }
     /* Programs read the table from standard output, so the rest goes elsewhere. */
-    print_table(cli, members, count, etcd_keys, any);
-    if (!cli->output.quiet) {
+    if (cli->shards.is_one_of_all) {
+        print_row(cli, members, count, any);
+    } else {
+        print_table(cli, members, count, etcd_keys, any);
+    }
+    if (!cli->output.quiet && cli->shards.is_one_of_all) {
+        overview_print_troubles(cli->remarks, &overview);
+        print_split(cli->remarks, &split);
+    } else if (!cli->output.quiet) {
         (void)overview_print(cli->remarks, &overview, notes_are_watched(cli));
         print_split(cli->remarks, &split);
         if (overview.is_forbidden) {
@@ -258,7 +315,7 @@ enum exit_status status_run(struct cli *cli, const struct cli_call *call)
                 cli->remarks);
         }
     }
-    commands_health_print(cli->output.complaints, &health);
+    commands_health_print(cli->output.complaints, &health, cli->shards.is_one_of_all);
     if (status_leader(members, count) != 0) {
         show_old_address(cli, members, count);
     }

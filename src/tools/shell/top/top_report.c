@@ -1,5 +1,6 @@
 #include "tools/shell/top/top_report.h"
 
+#include "base/amounts.h"
 #include "base/memory.h"
 
 #include <stdio.h>
@@ -21,6 +22,7 @@ void top_report_clear(struct top_report *report)
     report->scan = (struct top_scan){0};
     report->server_count = 0;
     report->counted = 0;
+    report->witnesses = 0;
     report->reads = 0;
     report->writes = 0;
     report->keys = 0;
@@ -43,14 +45,13 @@ void top_report_done(struct top_report *report)
 
 /* ---- rows ---- */
 
-/* Returns the row for an entry, which is added if it is new. */
-static struct top_row *row_of(struct top_table *table, const struct kvapp_activity_entry *entry)
+/* Returns the row, which is added if it is new. */
+static struct top_row *row_named(struct top_table *table, struct slice name, unsigned database,
+                                 bool is_native)
 {
-    const struct slice name = slice_of(entry->name, entry->name_size);
-    const bool is_native = entry->kind == KVAPP_ACTIVITY_NATIVE_COMMAND;
     for (size_t i = 0; i < table->count; i++) {
         struct top_row *row = &table->rows[i];
-        if (row->database == entry->database && row->is_native == is_native &&
+        if (row->database == database && row->is_native == is_native &&
             slice_equal(buf_slice(&row->name), name)) {
             return row;
         }
@@ -58,9 +59,15 @@ static struct top_row *row_of(struct top_table *table, const struct kvapp_activi
     table->rows =
         memory_make_room(table->rows, table->count, &table->capacity, sizeof table->rows[0]);
     struct top_row *row = &table->rows[table->count++];
-    *row = (struct top_row){.database = entry->database, .is_native = is_native};
+    *row = (struct top_row){.database = database, .is_native = is_native};
     buf_append_slice(&row->name, name);
     return row;
+}
+
+static struct top_row *row_of(struct top_table *table, const struct kvapp_activity_entry *entry)
+{
+    return row_named(table, slice_of(entry->name, entry->name_size), entry->database,
+                     entry->kind == KVAPP_ACTIVITY_NATIVE_COMMAND);
 }
 
 static void add_rates(struct top_table *table, const struct kvapp_activity_entry *entry,
@@ -232,6 +239,33 @@ void top_report_add(struct top_report *report, const struct kvapp_activity *acti
     const double seconds = take_seconds(report, activity);
     for (size_t i = 0; i < activity->count; i++) {
         add_entry(report, activity, &activity->entries[i], seconds);
+    }
+}
+
+void top_report_merge(struct top_report *report, const struct top_report *shard)
+{
+    for (size_t i = 0; i < shard->server_count; i++) {
+        report->servers[report->server_count++] = shard->servers[i];
+    }
+    report->counted += shard->counted;
+    report->witnesses += shard->witnesses;
+    report->reads += shard->reads;
+    report->writes += shard->writes;
+    report->keys += shard->keys;
+    report->scan.scanned += least(shard->scan.scanned, shard->scan.total);
+    report->scan.total += shard->scan.total;
+    report->omits_databases |= shard->omits_databases;
+    report->omits_etcd |= shard->omits_etcd;
+    for (size_t kind = 0; kind < TOP_KINDS; kind++) {
+        const struct top_table *table = &shard->tables[kind];
+        for (size_t i = 0; i < table->count; i++) {
+            const struct top_row *row = &table->rows[i];
+            struct top_row *sum = row_named(&report->tables[kind], buf_slice(&row->name),
+                                            row->database, row->is_native);
+            sum->numbers[0] += row->numbers[0];
+            /* The second number of a large key is its type. */
+            sum->numbers[1] = row->numbers[1] + (kind == TOP_LARGE_KEYS ? 0 : sum->numbers[1]);
+        }
     }
 }
 

@@ -66,7 +66,7 @@ struct top_scan {
 /* A zeroed struct is empty. */
 struct top_report {
     struct top_table tables[TOP_KINDS];
-    struct top_server servers[MEMBERS_MAX];
+    struct top_server servers[SHARDS_MAX * MEMBERS_MAX];
     size_t server_count;
     size_t counted;     /* servers that have counted requests */
     uint32_t witnesses; /* They are not among the servers. */
@@ -90,6 +90,8 @@ void top_report_done(struct top_report *report);
 void top_report_clear(struct top_report *report);
 /* Adds the reply of one server. */
 void top_report_add(struct top_report *report, const struct kvapp_activity *activity);
+/* Adds the report of another shard. */
+void top_report_merge(struct top_report *report, const struct top_report *shard);
 /* Whether the tables of memory and large keys cover only some of the keys. */
 bool top_report_is_scanning(const struct top_report *report);
 /* Sorts the tables, after all replies have been added. */
