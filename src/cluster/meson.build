@@ -42,6 +42,7 @@ cluster_sources = files(
     'memory/reports.c',
     'peers/admission.c',
     'peers/admission_reply.c',
+    'peers/assignment_reply.c',
     'peers/append_send.c',
     'peers/forwarding/forward.c',
     'peers/forwarding/forward_control.c',

@@ -21,6 +21,7 @@ struct node_tls {
     char *certificate; /* the options tls_certificate, tls_key and tls_authorities; NULL: not set */
     char *key;
     char *authorities;
+    bool has_own_authority;   /* Its CA is that of `kvapp init`. */
     char refused[768];        /* why the current files were rejected; "": they are in use */
     bool awaits_members;      /* They were rejected because the members may not trust their CA. */
     uint64_t retry_us;        /* when to read refused files again */

@@ -121,6 +121,15 @@ void io_tls_accept(struct io *io, struct io_stream *stream, const struct io_tls 
 void io_tls_connect(struct io *io, struct io_stream *stream, const struct io_tls *tls,
                     const char *name);
 
+/*
+ * Key pinning, for a machine whose certificate or CAs are outdated. If the server passes these
+ * `protocols` and the client uses this function, the handshake also succeeds with a certificate
+ * that cannot be verified. Both owners must then recognize the other side by io_tls_peer_key.
+ */
+extern const char *const io_tls_pinning[];
+void io_tls_connect_pinning(struct io *io, struct io_stream *stream, const struct io_tls *tls,
+                            const char *name);
+
 /* Returns true if io_tls_accept or io_tls_connect was called. */
 bool io_tls_is_on(const struct io_stream *stream);
 /* Returns true when the handshake has succeeded. For a stream of a network thread, the results of
@@ -144,6 +153,9 @@ struct io_tls_identity {
 
 /* Describes the other side's certificate if that was verified; otherwise returns NULL. */
 const struct io_tls_identity *io_tls_peer_identity(const struct io_stream *stream);
+/* Returns the key that the other side has proved to have, even if its certificate is not verified.
+ */
+struct key_hash io_tls_peer_key(const struct io_stream *stream);
 /* Returns the key of this side's certificate, which must exist. */
 struct key_hash io_tls_own_key(const struct io_tls *tls);
 /* Whether `tls` still has a CA of the chain with which the other side was verified. */

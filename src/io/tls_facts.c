@@ -11,11 +11,14 @@ void tls_facts_read_peer(struct tls_facts *facts, const SSL *session)
     X509 *certificate = SSL_get0_peer_certificate(session);
     facts->certificate = certificate;
     facts->chain = SSL_get_peer_cert_chain(session);
-    if (certificate == NULL || SSL_get_verify_result(session) != X509_V_OK) {
+    if (certificate == NULL) {
         return;
     }
-    facts->is_verified = true;
     facts->identity = tls_identity_of(certificate);
+    facts->is_verified = SSL_get_verify_result(session) == X509_V_OK;
+    if (!facts->is_verified) {
+        return;
+    }
     const STACK_OF(X509) *chain = SSL_get0_verified_chain(session);
     for (int i = sk_X509_num(chain); i > 0 && facts->chain_key_count < TLS_CHAIN_KEYS_MAX; i--) {
         facts->chain_keys[facts->chain_key_count++] = tls_key_of(sk_X509_value(chain, i - 1));
@@ -75,6 +78,11 @@ bool io_tls_peer_has_name(const struct io_stream *stream, const char *name)
 const struct io_tls_identity *io_tls_peer_identity(const struct io_stream *stream)
 {
     return facts_of(stream)->is_verified ? &facts_of(stream)->identity : NULL;
+}
+
+struct key_hash io_tls_peer_key(const struct io_stream *stream)
+{
+    return facts_of(stream)->identity.key;
 }
 
 bool io_tls_still_trusts(const struct io_tls *tls, const struct io_stream *stream)

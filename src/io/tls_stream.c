@@ -151,8 +151,11 @@ static int on_certificate(int is_valid, X509_STORE_CTX *check)
         return 1;
     }
     struct tls_stream *tls = SSL_get_app_data(session);
+    const uint8_t *protocol;
+    unsigned protocol_size;
     tls_explain_refusal(check, tls->name, tls->facts.error);
-    return 0;
+    SSL_get0_alpn_selected(session, &protocol, &protocol_size);
+    return tls->protocols == io_tls_pinning && protocol_size > 0;
 }
 
 /* ---- sending ---- */
@@ -545,10 +548,9 @@ void io_tls_accept(struct io *io, struct io_stream *stream, const struct io_tls 
     tls_stream_start(own, io, stream, received);
 }
 
-void io_tls_connect(struct io *io, struct io_stream *stream, const struct io_tls *tls,
-                    const char *name)
+static void connect_with(struct tls_stream *own, struct io *io, struct io_stream *stream,
+                         const char *name)
 {
-    struct tls_stream *own = prepare(tls);
     SSL_set_connect_state(own->session);
     SSL_set_verify(own->session, SSL_VERIFY_PEER, on_certificate);
     if (name != NULL) {
@@ -562,4 +564,23 @@ void io_tls_connect(struct io *io, struct io_stream *stream, const struct io_tls
         }
     }
     tls_stream_start(own, io, stream, slice_of(NULL, 0));
+}
+
+void io_tls_connect(struct io *io, struct io_stream *stream, const struct io_tls *tls,
+                    const char *name)
+{
+    connect_with(prepare(tls), io, stream, name);
+}
+
+const char *const io_tls_pinning[] = {"kvapp-pin", NULL};
+
+void io_tls_connect_pinning(struct io *io, struct io_stream *stream, const struct io_tls *tls,
+                            const char *name)
+{
+    static const uint8_t offer[] = "\11kvapp-pin";
+    struct tls_stream *own = prepare(tls);
+    own->protocols = io_tls_pinning;
+    const int err = SSL_set_alpn_protos(own->session, offer, sizeof offer - 1);
+    CHECK(err == 0);
+    connect_with(own, io, stream, name);
 }

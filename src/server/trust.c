@@ -12,6 +12,7 @@
 #include "server/route.h"
 #include "server/server.h"
 #include "store/commands/call.h"
+#include "store/records/machines.h"
 #include "store/records/trust.h"
 
 #include <inttypes.h>
@@ -67,10 +68,10 @@ static void on_done(struct caller *caller, const struct request *request,
     caller->node->server->trust.is_submitting = false;
 }
 
-static void submit(struct kvapp_node *node, struct slice arguments)
+static void submit(struct kvapp_node *node, unsigned number, struct slice arguments)
 {
     struct trust *trust = &node->server->trust;
-    const struct command call = command_call(call_row(TRUST_NUMBER), 0, arguments);
+    const struct command call = command_call(call_row(number), 0, arguments);
     if (!trust->is_submitting) {
         trust->is_submitting = true;
         route_submit_own(node->front->shards, (struct request){.caller = &trust->caller}, &call);
@@ -91,9 +92,18 @@ static void record_revoked(struct kvapp_node *node, const struct map *map)
         }
     }
     if (count > 0) {
-        submit(node, buf_slice(&arguments));
+        submit(node, TRUST_NUMBER, buf_slice(&arguments));
     }
     buf_done(&arguments);
+}
+
+/* An agent repeats its report, so a change that cannot be submitted now is dropped. */
+static void record_machine(struct kvapp_node *node)
+{
+    if (node_leads(node) && node->front->shards->obstacle == NULL) {
+        submit(node, MACHINE_NUMBER, buf_slice(&node->peers->machine_change));
+    }
+    buf_clear(&node->peers->machine_change);
 }
 
 static void submit_protections(struct kvapp_node *node, struct slice text, struct slice lost)
@@ -106,7 +116,7 @@ static void submit_protections(struct kvapp_node *node, struct slice text, struc
     if (lost.size > 0 && !node->server->trust.is_submitting) {
         TRACE(&node->trace, TRACE_WARN, "the cluster no longer runs with %.*s", SLICE_ARGS(lost));
     }
-    submit(node, buf_slice(&arguments));
+    submit(node, TRUST_NUMBER, buf_slice(&arguments));
     buf_done(&arguments);
 }
 
@@ -167,6 +177,9 @@ void trust_step(struct kvapp_node *node)
     }
     if (node->front->tls->clients != IO_TLS_CLIENTS_IGNORED) {
         certificates_step(node->front);
+    }
+    if (node->peers->machine_change.size > 0) {
+        record_machine(node);
     }
     const uint64_t now_ms = shared_now_ms(&node->shared);
     if (node->front->users->accounts.digest != trust->users_digest) {

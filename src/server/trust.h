@@ -4,6 +4,7 @@
  *
  *     the state ──► revoked keys, users to disconnect ──► connections are closed
  *     the leader ──► its protections, and revoked keys that the state lacks ──► the state
+ *     a machine's agent ──► the leader ──► the description of the machines
  *
  * The state lacks a revoked key after a restore from an earlier backup.
  */

@@ -38,6 +38,7 @@ struct wait_queries;
     CALLS(SETTING_CALLS, setting_rows)                                                             \
     CALLS(FOLLOW_CALLS, follow_rows)                                                               \
     CALLS(SOURCE_CALLS, source_rows)                                                               \
+    CALLS(MACHINE_CALLS, machine_rows)                                                             \
     CALLS(TRUST_CALLS, trust_rows)                                                                 \
     CALLS(SHARD_CALLS, shard_rows)
 

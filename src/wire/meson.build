@@ -20,6 +20,7 @@ wire_sources = files(
     'peer_frames/quarantine.c',
     'peer_frames/report.c',
     'peer_frames/script_request.c',
+    'peer_frames/assignment.c',
     'peer_frames/shards.c',
     'peer_frames/waits.c',
 )

@@ -16,6 +16,7 @@
 
 #include "base/memory.h"
 #include "cluster/feature.h"
+#include "store/encoding/description.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -36,6 +37,7 @@ static void on_closed(struct io_close *close)
     snapshot_receive_lost(inbound->node, inbound);
     inbound->node->peers->needs_update = true;
     inbound->node->peers->inbound_count--;
+    inbound->node->peers->agent_count -= inbound->is_agent;
     list_remove(&inbound->link);
     frame_reader_done(&inbound->in);
     send_buffer_done(&inbound->out);
@@ -133,11 +135,35 @@ void inbound_recheck_members(struct kvapp_node *node)
     }
 }
 
+/* An agent that gets no response asks another server. Agents have their own limit, so that they
+ * cannot crowd out the members. */
+static int take_assignment_request(struct inbound *inbound, struct slice payload)
+{
+    struct kvapp_node *node = inbound->node;
+    if ((!inbound->is_agent && node->peers->agent_count >= MACHINES_MAX) ||
+        send_buffer_size(&inbound->out) > 0 || !assignment_reply(inbound, payload)) {
+        start_close(inbound);
+        return FRAME_READER_RETRY;
+    }
+    node->peers->agent_count += !inbound->is_agent;
+    inbound->is_agent = true;
+    io_timer_set(node->io, &inbound->deadline, io_now_us(node->io) + HANDSHAKE_US);
+    return 0;
+}
+
 static int take_frame(void *context, const struct frame *frame)
 {
     struct inbound *inbound = context;
     struct kvapp_node *node = inbound->node;
     inbound->frame_us = inbound->received_us;
+    if (frame->type == FRAME_ASSIGNMENT_REQUEST && !inbound->is_answered) {
+        return take_assignment_request(inbound, frame->payload);
+    }
+    if (inbound->from == 0 &&
+        (inbound->is_agent ||
+         (io_tls_is_on(inbound->stream) && io_tls_peer_identity(inbound->stream) == NULL))) {
+        return KV_ERR_MALFORMED; /* Only an agent may have a pinned key instead of a certificate. */
+    }
     if (frame->type == FRAME_SHARD_HELLO && !inbound->is_answered) {
         const int result = strangers_check_link(inbound);
         inbound->is_link = result == 0;
@@ -219,7 +245,7 @@ static void take_bytes(struct inbound *inbound, struct slice bytes)
         inbound_accept_tls(inbound);
     } else if (result < 0) {
         refuse_bytes(inbound, bytes.size, result);
-    } else if (result == FRAME_READER_PAUSE && !inbound->paused) {
+    } else if (result == FRAME_READER_PAUSE && !inbound->paused && !inbound->closing) {
         inbound->paused = true;
         io_receive_pause(inbound->node->io, inbound->stream);
     } else if (inbound->in.unread.size > 0) {
@@ -291,7 +317,7 @@ static void on_accepted(struct io_accept *accept, struct io_stream *stream, int6
               io_error_sentence(error));
         return;
     }
-    if (node->peers->inbound_count >= INBOUND_MAX) {
+    if (node->peers->inbound_count - node->peers->agent_count >= INBOUND_MAX) {
         io_stream_close(node->io, stream, NULL);
         return;
     }

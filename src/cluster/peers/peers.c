@@ -456,6 +456,7 @@ void peers_free(struct peers *peers)
     reports_forget(&peers->histories);
     reports_forget(&peers->witness_metrics);
     buf_done(&peers->protections);
+    buf_done(&peers->machine_change);
     inbox_clear(peers, 0);
     free(peers);
 }

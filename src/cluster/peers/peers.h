@@ -240,6 +240,7 @@ struct inbound {
     bool closing;
     bool is_unverified; /* A joining server has accepted it from an unknown host: strangers.h. */
     bool is_link;       /* It comes from another shard, and waits to be handed over. */
+    bool is_agent;      /* It comes from a machine's agent: assignment_reply.c. */
 
     /* From the handshake. */
     uint64_t from;             /* the peer's id; 0: not accepted yet, or refused */
@@ -254,6 +255,9 @@ struct inbound {
     uint64_t introduced_index;
     struct buf introduced;
 };
+
+/* Answers a machine's agent. Returns false if this server cannot, or does not trust it. */
+bool assignment_reply(struct inbound *inbound, struct slice payload);
 
 int inbound_listen(struct kvapp_node *node, const struct io_addresses *addresses);
 
@@ -456,6 +460,10 @@ struct peers {
     struct io_accept accept;
     struct list inbound;
     size_t inbound_count;
+    size_t agent_count; /* of these connections */
+    /* The arguments of a KV.MACHINE that records what an agent has reported, or empty. The server
+     * takes them. */
+    struct buf machine_change;
     struct refusal refusals[MEMBERS_MAX]; /* the newest ones */
     size_t refusal_next;                  /* the slot for the next one */
     struct buf inbox;                     /* records: see inbox.c */

@@ -1,7 +1,9 @@
 /*
  * TLS between servers. Both sides present a certificate. The connecting side's certificate must
  * name a member's host: a client certificate, or another server's from the same CA, is not enough.
- * Only a new server accepts any host, because it does not know the members until it has joined.
+ * Only a new server accepts any host, because it does not know the members until it has joined. So
+ * does one that is behind and has no leader, if its CA signs only this cluster's machines: all the
+ * members that it knows may have been replaced.
  *
  * The connecting side decides whether to use TLS. With --tls allow it tries TLS first, and falls
  * back to plaintext. A plain connection switches to TLS while in use, so that no message is lost:
@@ -138,8 +140,8 @@ void inbound_accept_tls(struct inbound *inbound)
     struct kvapp_node *node = inbound->node;
     struct buf received = inbound->in.unread;
     inbound->in = (struct frame_reader){0};
-    io_tls_accept(node->io, inbound->stream, node->tls->tls, IO_TLS_CLIENTS_SERVERS, NULL,
-                  buf_slice(&received));
+    io_tls_accept(node->io, inbound->stream, node->tls->tls, IO_TLS_CLIENTS_SERVERS,
+                  inbound->is_answered ? NULL : io_tls_pinning, buf_slice(&received));
     buf_done(&received);
     inbound->paused = false;
     io_receive_start(node->io, inbound->stream, &inbound->receive);
@@ -227,13 +229,15 @@ int inbound_check_host(const struct inbound *inbound, const struct peer_hello *h
                        char ret_text[REFUSAL_TEXT_SIZE])
 {
     const struct kvapp_node *node = inbound->node;
+    const bool is_behind = hello->membership_index != PEER_NO_MEMBERSHIP &&
+                           hello->membership_index > raft_membership(node->core.raft)->index;
     if (!io_tls_is_on(inbound->stream) || is_joining(node) ||
-        names_a_member(node, inbound->stream) || introductions_include(inbound)) {
+        names_a_member(node, inbound->stream) || introductions_include(inbound) ||
+        (is_behind && node->tls->has_own_authority && raft_leader(node->core.raft) == 0)) {
         return 0;
     }
     char remedy[160] = "it must be valid for the host in that server's --bind";
-    if (hello->membership_index != PEER_NO_MEMBERSHIP &&
-        hello->membership_index > raft_membership(node->core.raft)->index) {
+    if (is_behind) {
         (void)snprintf(remedy, sizeof remedy,
                        "node %" PRIu64 " is behind. If all other members were replaced while it "
                        "was away, replace it too, with `kvapp client member replace`",

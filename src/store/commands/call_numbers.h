@@ -42,6 +42,7 @@ enum call_block {
     ETCD_IMPORT_CALLS = 31,
     TRUST_CALLS = 32,
     SHARD_CALLS = 33,
+    MACHINE_CALLS = 34,
     INTERNAL_CALLS = 40, /* internal_call.h; they have no table */
     JSON_READ_CALLS = 41,
     JSON_WRITE_CALLS = 42,

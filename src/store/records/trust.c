@@ -3,6 +3,7 @@
 #include "base/amounts.h"
 #include "base/key_hash.h"
 #include "store/commands/arguments.h"
+#include "store/encoding/description.h"
 #include "store/executor/executor.h"
 #include "store/kv/etcd_databases.h"
 #include "store/records/users.h"
@@ -87,11 +88,18 @@ uint64_t trust_digest(const struct map *map)
 
 enum trust_item trust_item_kind(struct slice key)
 {
-    switch (key.size == 0 || key.size > NAME_SIZE ? 0 : key.data[0]) {
+    const bool is_machine = key.size > 0 && key.data[0] == DESCRIPTION_MACHINE;
+    if (key.size == 0 || key.size > (is_machine ? ADDRESS_SIZE_MAX : NAME_SIZE)) {
+        return TRUST_ITEM_INVALID;
+    }
+    switch (key.data[0]) {
     case CERTIFICATE:
         return key.size > 2 + KEY_HASH_SIZE ? TRUST_ITEM_SHARED : TRUST_ITEM_INVALID;
     case DISCONNECT:
+    case DESCRIPTION_AUTHORITIES:
+    case DESCRIPTION_MACHINE:
         return TRUST_ITEM_SHARED;
+    case DESCRIPTION_PLACEMENT:
     case PROTECTIONS:
         return TRUST_ITEM_OF_SHARD;
     case REVOKED:

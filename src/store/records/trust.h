@@ -7,6 +7,8 @@
  *     'p'                     the protections, as text (cluster/protections/recorded.h)
  *     'r' │ key               a revoked key
  *
+ * The database also has the description of the machines: store/encoding/description.h.
+ *
  * A key is the SHA-256 of a certificate's public key. So a renewed certificate stays revoked.
  */
 #ifndef STORE_RECORDS_TRUST_H

@@ -2,6 +2,7 @@
 
 #include "base/slots.h"
 #include "store/encoding/command_iterator.h"
+#include "store/records/machines.h"
 #include "store/records/trust.h"
 #include "store/slots/records.h"
 
@@ -14,9 +15,12 @@ static bool changes_shared(const struct command *command)
         (call_row(command->number)->flags & (ROW_CHANGES_USERS | ROW_CHANGES_SETTINGS)) == 0) {
         return false;
     }
-    /* Each shard records the protections of its own members. */
+    /* Each shard records the protections and the placements of its own members. */
     struct reader arguments = reader_of(command->arguments);
     const struct slice word = reader_sized(&arguments);
+    if (command->number == MACHINE_NUMBER) {
+        return !slice_is_word(word, "place");
+    }
     return command->number != TRUST_NUMBER ||
            !(slice_is_word(word, "protect") || slice_is_word(word, "accept"));
 }

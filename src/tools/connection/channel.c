@@ -205,7 +205,8 @@ void channel_start_tls(struct channel *channel, const struct io_tls *tls, const 
     /* Plaintext that has arrived so far must not pass for data from the verified server. */
     buf_clear(&channel->in);
     channel->taken = 0;
-    io_tls_connect(channel->io, channel->stream, tls, host);
+    (channel->pins_keys ? io_tls_connect_pinning : io_tls_connect)(channel->io, channel->stream,
+                                                                   tls, host);
     io_receive_start(channel->io, channel->stream, &channel->receive);
 }
 

@@ -24,6 +24,7 @@ struct channel {
     /* The owner sets these fields, and zeroes the others. */
     struct io *io;
     const struct io_tls *tls; /* NULL: plain TCP */
+    bool pins_keys;           /* The owner recognizes the server: io_tls_connect_pinning. */
     const char *user;         /* for channel_open; NULL or empty: none */
     const char *password;     /* the same */
     uint32_t timeout_ms;      /* inactivity timeout while a reply is expected */

@@ -109,6 +109,9 @@ enum frame_type {
     /* Between shards: wire/peer_frames/shards.h. */
     FRAME_SHARD_QUERY = 70,
     FRAME_SHARD_QUERY_RESULT = 71,
+    /* Between a machine's agent and a server: wire/peer_frames/assignment.h. */
+    FRAME_ASSIGNMENT_REQUEST = 76,
+    FRAME_ASSIGNMENT_RESPONSE = 77,
 };
 
 struct frame {
