@@ -2,7 +2,6 @@
 #include "base/version.h"
 #include "config/review.h"
 #include "console/proxy/console.h"
-#include "server/process/server.h"
 #include "sim/cli/sim.h"
 #include "sim/viewer/web/watch.h"
 #include "static_program.h"
@@ -63,7 +62,7 @@ static int run_subcommand(const struct options *options)
     }
     switch (options->subcommand->owner) {
     case OWNER_SERVER:
-        return options_given(options, OPTION_PROBE) ? probe_main(options) : server_main(options);
+        return options_given(options, OPTION_PROBE) ? probe_main(options) : machine_main(options);
     case OWNER_CLIENT:
         return cli_client_main(options, &backup_functions);
     case OWNER_CONSOLE:
@@ -78,6 +77,8 @@ static int run_subcommand(const struct options *options)
         return export_main(options);
     case OWNER_INIT:
         return init_main(options);
+    case OWNER_JOIN:
+        return join_main(options);
     case OWNER_CONFIG:
         return config_main(options);
     case OWNER_CERT:

@@ -109,7 +109,10 @@ void config_file_find_data_dir(struct config_file *file);
 
 /* ---- file_shards.c ---- */
 
-/* `file` may be NULL in these two functions. */
+/* Whether `kvapp init` or another tool has written the file for a machine: tools/machine. `file`
+ * may be NULL in this function and the next two. */
+bool config_file_is_of_machine(const struct config_file *file);
+
 bool config_file_has_sections(const struct config_file *file);
 
 /* Returns the lowest shard from `from` on that has a section, or SHARDS_MAX. */
@@ -135,8 +138,11 @@ size_t config_file_read_again(const struct config_file *before, config_mistake_f
  * on a data directory has --shard. Returns 0, or KV_ERR_INVALID if the section is missing. */
 int options_select_shard(struct options *options, unsigned shard, char *error, size_t error_size);
 
-/* Makes a copy of the options in which an existing section is selected. The copy borrows from
- * `options`. Release it with options_done. */
+/* Makes a copy of the options with its own file, which borrows from `options`. Release it with
+ * options_done. */
+void options_copy(const struct options *options, struct options *ret_options);
+
+/* The same, and selects an existing section. */
 void options_of_shard(const struct options *options, unsigned shard, struct options *ret_options);
 
 /* ---- config_edit.c ---- */

@@ -7,6 +7,13 @@
 
 /* ---- the file ---- */
 
+bool config_file_is_of_machine(const struct config_file *file)
+{
+    return file != NULL &&
+           (file->settings[OPTION_MACHINE].line != 0 ||
+            (file->key_line != 0 && file->settings[OPTION_INITIAL_ADMIN].line != 0));
+}
+
 bool config_file_has_sections(const struct config_file *file)
 {
     return config_file_next_shard(file, 0) < SHARDS_MAX;
@@ -129,11 +136,9 @@ static void ignore_mistake(void *context, size_t line, const char *sentence)
     (void)sentence;
 }
 
-void options_of_shard(const struct options *options, unsigned shard, struct options *ret_options)
+void options_copy(const struct options *options, struct options *ret_options)
 {
     const struct config_file *whole = options->file;
-    char error[OPTIONS_ERROR_SIZE];
-    CHECK(!whole->has_selection);
     struct options copy = *options;
     copy.texts = (struct option_texts){0};
     copy.arguments = memory_new(options->argument_count + 1, sizeof *copy.arguments);
@@ -146,7 +151,16 @@ void options_of_shard(const struct options *options, unsigned shard, struct opti
     struct option_texts repeated = {.warnings = copy.file->texts.warnings};
     copy.file->texts.warnings = NULL;
     option_texts_done(&repeated);
-    const int err = options_select_shard(&copy, shard, error, sizeof error);
-    CHECK(err == 0);
+    if (whole->has_selection) {
+        CHECK(config_file_select_shard(copy.file, whole->shard));
+    }
     *ret_options = copy;
+}
+
+void options_of_shard(const struct options *options, unsigned shard, struct options *ret_options)
+{
+    char error[OPTIONS_ERROR_SIZE];
+    options_copy(options, ret_options);
+    const int err = options_select_shard(ret_options, shard, error, sizeof error);
+    CHECK(err == 0);
 }

@@ -57,6 +57,7 @@ enum option_owner {
     OWNER_USER = 1 << 27, /* the client's user */
     OWNER_CONSOLE = 1 << 28,
     OWNER_SHARD = 1 << 29, /* the client's shard */
+    OWNER_JOIN = 1U << 31,
     /* The subcommands that connect to a cluster. */
     OWNERS_CONNECTED = OWNER_CLIENT | OWNER_BENCH | OWNER_IMPORT | OWNER_EXPORT | OWNER_MIGRATE |
                        OWNER_UNDO | OWNER_CONSOLE,

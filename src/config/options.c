@@ -437,11 +437,14 @@ void options_use_file(struct options *options, const struct config_file *file)
     const struct parser parser = {.options = options, .owners = options->subcommand->owner};
     for (size_t i = 0; i < OPTION_COUNT; i++) {
         struct option_value *value = &options->values[i];
-        if (value->source > OPTION_FROM_FILE ||
+        const struct config_setting *setting = &file->settings[i];
+        /* A line can override an assigned option that may change at run time. */
+        const bool overrides = option_table[i].at_run_time && setting->line != 0 &&
+                               !slice_equal(setting->text, slice_of_string(file->path));
+        if (value->source > OPTION_FROM_FILE || (options->is_assigned[i] && !overrides) ||
             !takes_from_file(file, options->subcommand, &option_table[i])) {
             continue;
         }
-        const struct config_setting *setting = &file->settings[i];
         *value = (struct option_value){0};
         if (setting->line != 0 && !setting->is_wrong) {
             *value = (struct option_value){
@@ -472,12 +475,13 @@ static int read_file(const struct parser *parser)
                          path,
                          options_typed(parser->options, OPTION_CONFIG) ? "" : " (KVAPP_CONFIG)");
     }
-    if (mistakes == 0 && config_file_has_sections(parser->options->file) &&
+    const struct config_file *file = parser->options->file;
+    const unsigned shard = (unsigned)options_number(parser->options, OPTION_SHARD);
+    if (mistakes == 0 && config_file_has_sections(file) &&
         options_given(parser->options, OPTION_SHARD) &&
+        (file->sections[shard] != NULL || !config_file_is_of_machine(file)) &&
         (parser->options->subcommand->owner & option_table[OPTION_DATA_DIR].owners) != 0) {
-        return options_select_shard(parser->options,
-                                    (unsigned)options_number(parser->options, OPTION_SHARD),
-                                    parser->error, parser->error_size);
+        return options_select_shard(parser->options, shard, parser->error, parser->error_size);
     }
     if (mistakes == 0) {
         options_use_file(parser->options, parser->options->file);

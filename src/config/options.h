@@ -70,6 +70,7 @@ struct options {
     const struct subcommand *subcommand; /* NULL if the first word is not a subcommand */
     struct option_value values[OPTION_COUNT];
     bool has_empty_variable[OPTION_COUNT]; /* which counts as not set */
+    bool is_assigned[OPTION_COUNT];        /* by the cluster, in place of the file: tools/machine */
     struct slice *arguments; /* all words that are not options, without the subcommand */
     size_t argument_count;
     struct config_file *file; /* NULL: none was named */

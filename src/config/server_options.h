@@ -73,6 +73,12 @@ SERVER_OPTION(JOIN, "join", OPTION_ADDRESS, "HOST:PORT", GROUP_COMMON,
             "--bind). Needs --node-id and --bind, and no --cluster. Add the server with `client "
             "member add` as well.")
 
+SERVER_OPTION(MACHINE, "machine", OPTION_ADDRESS, "HOST:PORT", GROUP_CLUSTER,
+    .is_new = true,
+    .help = "The machine's name, in a file that `kvapp client` has written for a new machine. The "
+            "service then runs the members that the cluster assigns to this machine. It finds the "
+            "cluster through --cluster.")
+
 SERVER_OPTION(REPLACE_LOST, "replace-lost", OPTION_FLAG, NULL, GROUP_CLUSTER,
     .help = "For servers that keep their names but may lose their disks, as in Kubernetes. If the "
             "data directory is empty, the server replaces the member that has its --bind, under a "

@@ -382,6 +382,25 @@ const struct subcommand subcommand_table[] = {
         .takes_arguments = true,
     },
     {
+        .owner = OWNER_JOIN,
+        .name = "join",
+        .usage = " [PATH] < FILE",
+        .summary = "enroll this machine in a cluster",
+        .about =
+            "Installs the machine's file, which `kvapp init` or `kvapp client` has written, from\n"
+            "standard input. It never overwrites a file. A machine is enrolled only once: splits,\n"
+            "moves, replacements and new certificates reach it through the cluster.\n"
+            "\n"
+            "    ssh db4 sudo kvapp join < ~/.config/kvapp/server-4.conf\n"
+            "\n"
+            "With the Debian package, and as root, PATH defaults to /etc/kvapp/kvapp.conf, and "
+            "the\n"
+            "command also enables and starts the service. Otherwise it defaults to kvapp.conf, "
+            "and\n"
+            "the command prints how to start kvapp.\n",
+        .takes_arguments = true,
+    },
+    {
         .owner = OWNER_RESET_ADMIN,
         .name = "reset-admin",
         .usage = " [NAME]",

@@ -5,6 +5,8 @@
 #include "config/options.h"
 
 int init_main(const struct options *options);
+int join_main(const struct options *options);
+int machine_main(const struct options *options); /* kvapp server */
 int cert_main(const struct options *options);
 int config_main(const struct options *options);
 int restore_main(const struct options *options);

@@ -54,9 +54,6 @@ static bool try_lock(int file, const char *path)
 int config_save_section(const char *path, unsigned shard, const struct config_change *changes,
                         size_t count, char *error, size_t error_size)
 {
-    if (shard == CONFIG_COMMON) {
-        return config_save(path, changes, count, error, error_size);
-    }
     for (size_t i = 0; i < LOCK_TRIES; i++) {
         const int file = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
         if (file < 0) {

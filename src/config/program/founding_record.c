@@ -38,7 +38,7 @@ void founding_record_init(struct founding_record *record, const struct options *
         .list_hash = list_hash,
         .is_of_service = file != NULL && file->service_data.size > 0,
     };
-    if (file != NULL && file->key_line != 0 && file->settings[OPTION_INITIAL_ADMIN].line != 0) {
+    if (config_file_is_of_machine(file)) {
         return;
     }
     make_absolute(options_string(options, OPTION_DATA_DIR), record->data);

@@ -11,7 +11,6 @@ process_sources = files(
     'server_review.c',
     'service_manager.c',
     'settings.c',
-    'supervisor.c',
     '../option_checks/server_check.c',
     '../option_checks/server_options.c',
     '../option_checks/shard_check.c',

@@ -3,11 +3,11 @@
 #include "base/last_words.h"
 #include "base/memory.h"
 #include "cluster/node.h"
+#include "cluster/tls.h"
 #include "config/config_file.h"
 #include "io/io.h"
 #include "server/option_checks/server_check.h"
 #include "server/option_checks/server_options.h"
-#include "server/option_checks/shard_check.h"
 #include "server/process/audit.h"
 #include "server/process/cluster_options.h"
 #include "server/process/founding_guard.h"
@@ -16,7 +16,6 @@
 #include "server/process/server_review.h"
 #include "server/process/service_manager.h"
 #include "server/process/settings.h"
-#include "server/process/supervisor.h"
 
 #include <inttypes.h>
 #include <signal.h>
@@ -24,13 +23,12 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { SERVER_DONE = 0, SERVER_FAILED = 1, SERVER_USAGE = 2, SERVER_RESTARTS = 3 };
+enum { SERVER_RESTARTS = 3 };
 
-/* Says why the server does not start. Programs that collect logs get a log line. */
-static void complain(struct log_style *style, const char *program, const char *sentence)
+void server_complain(struct log_style *style, const char *sentence)
 {
     struct buf text = {0};
-    buf_print(&text, "%s%s", style->json ? "" : program, sentence);
+    buf_print(&text, "%s%s", style->json ? "" : "kvapp server: ", sentence);
     buf_put_u8(&text, '\0');
     log_sentence(style, (const char *)text.data);
     buf_done(&text);
@@ -50,7 +48,7 @@ static void tune_heap(const struct io *io)
  * server never needs. SIGXFSZ reports a limit on file sizes, which the failing write reports, too.
  * The first process of a container adopts orphans. Ignoring SIGCHLD prevents zombies.
  */
-static void ignore_signals(void)
+void server_ignore_signals(void)
 {
     static const int numbers[] = {SIGHUP, SIGUSR1, SIGUSR2, SIGXFSZ};
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
@@ -97,7 +95,7 @@ static void log_warnings(const struct option_texts *texts, struct log_style *sty
     }
 }
 
-static void explain_options(const struct options *options, enum kvapp_log_level level,
+void server_explain_options(const struct options *options, enum kvapp_log_level level,
                             struct log_style *style)
 {
     if (level < KVAPP_LOG_WARN) {
@@ -123,7 +121,7 @@ static bool passes_review(const struct options *options, enum kvapp_log_level le
         findings_refusal(&findings, server_has_data(options) ? &findings : NULL);
     const bool passes = refusal == NULL;
     if (!passes) {
-        complain(style, "kvapp server: ", refusal->text);
+        server_complain(style, refusal->text);
     }
     for (size_t i = 0; i < findings.count && passes && level >= KVAPP_LOG_WARN; i++) {
         log_line(style, KVAPP_LOG_WARN, findings.at[i].text);
@@ -142,17 +140,18 @@ static int run_node(const struct options *options, struct kvapp_node_options *no
     founding_guard_init(&guard, options, node_options);
     int err = kvapp_node_new(node_options, error, sizeof error, &node);
     if (err != 0) {
-        complain(style, "kvapp server: ", error);
+        server_complain(style, error);
         return err == KV_ERR_INVALID ? SERVER_USAGE : SERVER_FAILED;
     }
-    io_set_share(node->io, supervision->share);
-    if (supervision->share.memory_parts > 1) {
+    node->tls->has_own_authority = supervision->has_own_authority;
+    if (supervision->share != NULL && supervision->share->memory_parts > 1) {
+        io_set_share(node->io, *supervision->share);
         tune_heap(node->io);
     }
     settings_set_node(settings, node, supervision->socket);
     /* The log says why the node ends. The operator wanted a removed server to end, so that is no
      * failure. */
-    err = service_run(supervision->socket, node, &guard);
+    err = service_run(supervision, node, &guard);
     kvapp_node_free(node);
     if (err == KV_ERR_NO_MEMORY) {
         return SERVER_RESTARTS;
@@ -169,7 +168,7 @@ static int run_with_audit(const struct options *options, struct kvapp_node_optio
     const char *where = options_string(options, OPTION_AUDIT);
     if (where != NULL) {
         if (audit_log_new(where, error, sizeof error, &audit) != 0) {
-            complain(style, "kvapp server: ", error);
+            server_complain(style, error);
             return SERVER_FAILED;
         }
         node_options->audit = audit_log_line;
@@ -201,14 +200,14 @@ static int run(const struct options *options, const struct supervision *supervis
         server_options_fill(options, &node_options, error, sizeof error) != 0 ||
         cluster_options_fill(options, &of_cluster, &node_options, error, sizeof error) != 0 ||
         !initial_password_fill(options, &initial, &node_options, error, sizeof error)) {
-        complain(style, "kvapp server: ", error);
+        server_complain(style, error);
         return SERVER_USAGE;
     }
     if (!passes_review(options, node_options.log_level, style)) {
         return SERVER_USAGE;
     }
     if (supervision->socket == SERVICE_SYSTEMD) { /* A supervisor has done this. */
-        explain_options(options, node_options.log_level, style);
+        server_explain_options(options, node_options.log_level, style);
     }
     if (initial.notice[0] != '\0') {
         log_line(style, KVAPP_LOG_INFO, initial.notice);
@@ -220,22 +219,23 @@ static int run(const struct options *options, const struct supervision *supervis
     return run_with_audit(options, &node_options, supervision, style);
 }
 
-static struct log_style style_of(const struct options *options)
+struct log_style server_log_style(const struct options *options)
 {
     return (struct log_style){
         .colour = log_wants_colour(STDERR_FILENO),
         .json = options_number(options, OPTION_LOG_FORMAT) != 0,
         .has_priority = journal_reads(STDERR_FILENO),
-        .has_shard = options->file != NULL && options->file->has_selection,
+        .has_shard = options->file != NULL && options_given(options, OPTION_SHARD) &&
+                     (options->file->has_selection || options->is_assigned[OPTION_SHARD]),
         .shard = (unsigned)options_number(options, OPTION_SHARD),
     };
 }
 
-static int serve(const struct options *options, const struct supervision *supervision)
+int server_main(const struct options *options, const struct supervision *supervision)
 {
-    ignore_signals();
+    server_ignore_signals();
     tune_heap(NULL);
-    struct log_style style = style_of(options);
+    struct log_style style = server_log_style(options);
     log_begin(&style, STDERR_FILENO);
     const int status = run(options, supervision, &style);
     log_end(&style);
@@ -243,25 +243,4 @@ static int serve(const struct options *options, const struct supervision *superv
         abort(); /* systemd restarts a server after a signal, but not after an exit status. */
     }
     return status;
-}
-
-static int supervise(const struct options *options)
-{
-    char error[SERVER_MISTAKE_SIZE];
-    struct log_style style = style_of(options);
-    ignore_signals();
-    if (!shard_check_all(options, error, sizeof error)) {
-        complain(&style, "kvapp server: ", error);
-        return SERVER_USAGE;
-    }
-    explain_options(options, (enum kvapp_log_level)options_number(options, OPTION_LOG_LEVEL),
-                    &style);
-    return supervisor_run(options, &style, serve);
-}
-
-int server_main(const struct options *options)
-{
-    return config_file_has_sections(options->file) && !options->file->has_selection
-               ? supervise(options)
-               : serve(options, &(struct supervision){.socket = SERVICE_SYSTEMD});
 }

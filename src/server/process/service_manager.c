@@ -158,14 +158,19 @@ void service_watchdog_feed(struct service_watchdog *watchdog, int manager, uint6
     }
 }
 
-int service_run(int manager, struct kvapp_node *node, struct founding_guard *guard)
+int service_run(const struct supervision *supervision, struct kvapp_node *node,
+                struct founding_guard *guard)
 {
+    const int manager = supervision->socket;
     struct reported reported = {0};
     struct service_watchdog watchdog = service_watchdog_read(manager);
     const uint64_t wait_ms = watchdog.timeout_us / 2 / 1000;
     const bool is_endless = wait_ms == 0 || wait_ms > UINT32_MAX;
     int err = 0;
     while (err == 0) {
+        if (supervision->share != NULL) {
+            io_set_share(node->io, *supervision->share);
+        }
         founding_guard_step(guard, node);
         report(manager, node, &reported);
         service_watchdog_feed(&watchdog, manager, io_now_us(node->io));

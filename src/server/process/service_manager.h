@@ -6,12 +6,13 @@
  * The protocol is one datagram to the socket in $NOTIFY_SOCKET. libsystemd would do the same, but
  * it loads four more libraries. Without $NOTIFY_SOCKET, these functions do nothing.
  *
- * `manager` is SERVICE_SYSTEMD, or the socket of a supervisor (supervisor.h), which then gets the
+ * `manager` is SERVICE_SYSTEMD, or the socket of a supervisor (tools/machine), which then gets the
  * messages instead.
  */
 #ifndef SERVER_PROCESS_SERVICE_MANAGER_H
 #define SERVER_PROCESS_SERVICE_MANAGER_H
 
+#include "io/share.h"
 #include "kvapp/node.h"
 #include "server/process/founding_guard.h"
 
@@ -20,8 +21,17 @@ enum { SERVICE_SYSTEMD = -1 };
 /* Only for a supervisor: the result of a reload, followed by the mistake if there is one. */
 #define SERVICE_RELOADED "RELOADED="
 
+/* What a server gets from its supervisor. */
+struct supervision {
+    int socket; /* the `manager`; SERVICE_SYSTEMD: there is no supervisor */
+    /* In shared memory, because it changes with the machine's members. NULL: there is none. */
+    const volatile struct io_share *share;
+    bool has_own_authority; /* cluster/tls.h */
+};
+
 /* Does the same as kvapp_node_run and reports each change. */
-int service_run(int manager, struct kvapp_node *node, struct founding_guard *guard);
+int service_run(const struct supervision *supervision, struct kvapp_node *node,
+                struct founding_guard *guard);
 
 /* Reports that the configuration file is being reloaded; service_reloaded must follow. Does nothing
  * during startup, or systemd would consider the server ready. `mistake` says why nothing was

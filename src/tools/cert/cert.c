@@ -6,12 +6,12 @@
 #include "config/program/config_save.h"
 #include "tools/cert/signer.h"
 #include "tools/common/exit_status.h"
+#include "tools/machine/machine.h"
 #include "tools/setup/cluster_directory.h"
 #include "tools/setup/host_list.h"
 #include "tools/setup/renew.h"
 
 #include <stdio.h>
-#include <unistd.h>
 
 /* A run of `kvapp cert`. The examples that it prints at the end name the first certificates that it
  * has made. */
@@ -121,7 +121,7 @@ static void print_shared_names(const struct cert_run *run)
 static int add_server(struct cert_run *run, const char *host)
 {
     struct certificate_pair pair;
-    const int err = signer_add_server(&run->signer, host, slice_of(NULL, 0), &pair);
+    const int err = signer_add_server(&run->signer, host, &pair);
     if (err == 0) {
         print_pair(run, &pair, host);
         run->first_server = run->first_server.key[0] == '\0' ? pair : run->first_server;
@@ -164,40 +164,11 @@ static int add_client(struct cert_run *run, const char *user)
 /* ---- --install ---- */
 
 /*
- * `kvapp cert --install FILE`: reads a renewed configuration file from standard input, and copies
- * its certificates into the file that a server uses. Copying the whole file instead would revert
- * the options that were changed on the server, such as its data directory or a security setting.
+ * `kvapp cert --install FILE`: reads a configuration file with a new key from standard input, and
+ * copies its certificates into the file that a machine uses. Copying the whole file instead would
+ * revert the options that were changed on the server, such as its data directory or a security
+ * setting.
  */
-
-static void on_mistake(void *context, size_t line, const char *sentence)
-{
-    (void)context;
-    (void)tool_error("cert", EXIT_USAGE, "standard input, line %zu: %s", line, sentence);
-}
-
-/* Returns the renewed file, or NULL after printing an error. */
-static struct config_file *read_input(void)
-{
-    struct buf bytes = {0};
-    struct config_file *file = NULL;
-    if (!isatty(STDIN_FILENO)) {
-        const size_t size = CONFIG_FILE_SIZE_MAX + 1;
-        bytes.size = fread(buf_reserve(&bytes, size), 1, size, stdin);
-    }
-    const size_t mistakes =
-        config_file_parse("standard input", buf_slice(&bytes), on_mistake, NULL, &file);
-    buf_done(&bytes);
-    if (mistakes == 0 && file->certificate_line != 0 && file->key_line != 0) {
-        return file;
-    }
-    if (mistakes == 0) {
-        (void)tool_error("cert", EXIT_USAGE,
-                         "--install reads a file with certificates and a key from standard input, "
-                         "as in `kvapp cert --install kvapp.conf < server-1.conf`");
-    }
-    config_file_free(file);
-    return NULL;
-}
 
 /* Returns the address of a server's file, or the user of a client's. */
 static const char *owner_of(const struct config_file *file)
@@ -251,7 +222,8 @@ static int install_main(const struct options *options)
     }
     char error[OPTIONS_ERROR_SIZE];
     struct config_file *target = NULL;
-    struct config_file *renewed = read_input();
+    struct config_file *renewed =
+        machine_read_input("cert", "kvapp cert --install kvapp.conf < server-1.conf");
     int exit_status = EXIT_USAGE;
     if (renewed != NULL) {
         const char *path = options_string(options, OPTION_INSTALL);

@@ -2,6 +2,7 @@
 
 #include "config/program/destination.h"
 #include "kvapp/err.h"
+#include "tools/cert/pem_keys.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -387,25 +388,28 @@ static int copy_certificates(struct certificate_directory *directory, const char
     return err;
 }
 
-int certificate_directory_bundle(struct certificate_directory *directory,
-                                 const struct certificate_pair *pair, struct buf *out)
+int certificate_directory_put_authorities(struct certificate_directory *directory, struct buf *out)
 {
     struct certificate_pair authority = {0};
-    EVP_PKEY *key = NULL;
     BIO *text = BIO_new(BIO_s_mem());
     int err = name_files(directory, "ca", &authority);
     err = err != 0 ? err : copy_certificates(directory, authority.certificate, text);
+    pem_take_output(text, out);
+    return err;
+}
+
+int certificate_directory_bundle(struct certificate_directory *directory,
+                                 const struct certificate_pair *pair, struct buf *out)
+{
+    EVP_PKEY *key = NULL;
+    BIO *text = BIO_new(BIO_s_mem());
+    int err = certificate_directory_put_authorities(directory, out);
     err = err != 0 ? err : copy_certificates(directory, pair->certificate, text);
     err = err != 0 ? err : read_key(directory, pair->key, &key);
     if (err == 0 && PEM_write_bio_PrivateKey(text, key, NULL, NULL, 0, NULL, NULL) != 1) {
         err = refuse_openssl(directory, pair->key);
     }
-    if (err == 0) {
-        char *bytes;
-        const long size = BIO_get_mem_data(text, &bytes);
-        buf_append(out, bytes, (size_t)size);
-    }
+    pem_take_output(text, out);
     EVP_PKEY_free(key);
-    BIO_free(text);
     return err;
 }

@@ -68,6 +68,9 @@ typedef void (*certificate_name_fn)(void *context, const char *name);
 void certificate_directory_each(const struct certificate_directory *directory,
                                 certificate_name_fn each, void *context);
 
+/* Appends the certificates of ca.pem, in PEM format. Returns 0 or a KV_ERR_*. */
+int certificate_directory_put_authorities(struct certificate_directory *directory, struct buf *out);
+
 /* Appends the certificates of ca.pem, then the pair's certificate and key, in PEM format. Returns 0
  * or a KV_ERR_*. */
 int certificate_directory_bundle(struct certificate_directory *directory,

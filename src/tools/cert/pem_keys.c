@@ -77,31 +77,77 @@ bool pem_find_identity(struct slice text, struct io_tls_identity *ret_identity)
     return exists;
 }
 
-void pem_put_authorities(struct slice text, struct buf *out)
+void pem_take_output(BIO *output, struct buf *out)
 {
-    STACK_OF(X509) *all = read_all(text, PEM_AUTHORITIES);
-    BIO *output = BIO_new(BIO_s_mem());
-    for (int i = 0; i < sk_X509_num(all); i++) {
-        CHECK(PEM_write_bio_X509(output, sk_X509_value(all, i)) == 1);
-    }
     char *bytes;
     const long size = BIO_get_mem_data(output, &bytes);
     buf_append_slice(out, slice_of(bytes, (size_t)size));
     BIO_free(output);
+}
+
+void pem_put_certificates(struct slice text, enum pem_kind kind, struct buf *out)
+{
+    STACK_OF(X509) *all = read_all(text, kind);
+    BIO *output = BIO_new(BIO_s_mem());
+    for (int i = 0; i < sk_X509_num(all); i++) {
+        CHECK(PEM_write_bio_X509(output, sk_X509_value(all, i)) == 1);
+    }
+    pem_take_output(output, out);
     free_all(all);
 }
 
-void pem_put_more_names(struct slice text, struct buf *out)
+void pem_put_key(struct slice text, struct buf *out)
+{
+    static char no_password[] = "";
+    BIO *input = BIO_new_mem_buf(text.size == 0 ? (const uint8_t *)"" : text.data, (int)text.size);
+    BIO *output = BIO_new(BIO_s_mem());
+    EVP_PKEY *key = PEM_read_bio_PrivateKey(input, NULL, NULL, no_password);
+    CHECK(key == NULL || PEM_write_bio_PrivateKey(output, key, NULL, NULL, 0, NULL, NULL) == 1);
+    pem_take_output(output, out);
+    EVP_PKEY_free(key);
+    BIO_free(input);
+    ERR_clear_error();
+}
+
+X509 *pem_find_signed(struct slice text, struct slice authorities)
+{
+    STACK_OF(X509) *holders = read_all(text, PEM_HOLDERS);
+    STACK_OF(X509) *issuers = read_all(authorities, PEM_AUTHORITIES);
+    X509 *found = NULL;
+    for (int i = 0; i < sk_X509_num(issuers) && sk_X509_num(holders) > 0 && found == NULL; i++) {
+        EVP_PKEY *key = X509_get0_pubkey(sk_X509_value(issuers, i));
+        found = X509_verify(sk_X509_value(holders, 0), key) == 1 ? sk_X509_shift(holders) : NULL;
+    }
+    free_all(holders);
+    free_all(issuers);
+    ERR_clear_error();
+    return found;
+}
+
+GENERAL_NAMES *pem_more_names(struct slice text)
 {
     STACK_OF(X509) *all = read_all(text, PEM_HOLDERS);
     GENERAL_NAMES *names = certificate_names(sk_X509_num(all) > 0 ? sk_X509_value(all, 0) : NULL);
+    GENERAL_NAMES *more = GENERAL_NAMES_new();
     for (int i = 1; i < sk_GENERAL_NAME_num(names); i++) { /* The first is the server's own. */
         char host[ADDRESS_SIZE_MAX];
         certificate_name_text(sk_GENERAL_NAME_value(names, i), host, sizeof host);
         if (host[0] != '\0' && !certificate_name_is_local(host)) {
-            buf_print(out, "%s%s", out->size == 0 ? "" : ",", host);
+            (void)certificate_names_add(more, host);
         }
     }
     GENERAL_NAMES_free(names);
     free_all(all);
+    return more;
+}
+
+void pem_put_more_names(struct slice text, struct buf *out)
+{
+    GENERAL_NAMES *names = pem_more_names(text);
+    for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
+        char host[ADDRESS_SIZE_MAX];
+        certificate_name_text(sk_GENERAL_NAME_value(names, i), host, sizeof host);
+        buf_print(out, "%s%s", out->size == 0 ? "" : ",", host);
+    }
+    GENERAL_NAMES_free(names);
 }

@@ -4,6 +4,7 @@
 
 #include "base/bytes.h"
 #include "io/tls.h"
+#include <openssl/x509v3.h>
 
 enum pem_kind { PEM_AUTHORITIES, PEM_HOLDERS /* servers and users */ };
 
@@ -17,10 +18,22 @@ void pem_add_keys(struct slice text, enum pem_kind kind, struct buf *set);
 /* Describes the first certificate that is no CA's. Returns false if there is none. */
 bool pem_find_identity(struct slice text, struct io_tls_identity *ret_identity);
 
-/* Appends the certificates of the CAs, in PEM format. */
-void pem_put_authorities(struct slice text, struct buf *out);
+/* Appends the certificates of that kind, in PEM format. */
+void pem_put_certificates(struct slice text, enum pem_kind kind, struct buf *out);
 
-/* Appends the names that --names has added to a server's certificate, separated by commas. */
+/* Appends the first private key, in PEM format. */
+void pem_put_key(struct slice text, struct buf *out);
+
+/* Returns the first certificate that is no CA's, if one of the `authorities` has signed it, even if
+ * it has expired. Otherwise returns NULL. The caller frees it. */
+X509 *pem_find_signed(struct slice text, struct slice authorities);
+
+/* Appends the contents of a memory BIO, and frees it. */
+void pem_take_output(BIO *output, struct buf *out);
+
+/* Returns the names that --names has added to a server's certificate. The caller frees them. */
+GENERAL_NAMES *pem_more_names(struct slice text);
+/* Appends the same names, separated by commas. */
 void pem_put_more_names(struct slice text, struct buf *out);
 
 #endif

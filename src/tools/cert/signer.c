@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/fixed_text.h"
 #include "kvapp/err.h"
+#include "tools/cert/pem_keys.h"
 
 #include <openssl/err.h>
 #include <openssl/pem.h>
@@ -89,22 +90,6 @@ void signer_write_shared_names(const struct signer *signer, struct buf *out)
     }
 }
 
-/* Returns the names of the server certificate in a PEM text, or NULL. The caller frees them. */
-static GENERAL_NAMES *names_in(struct slice text)
-{
-    BIO *input = text.size == 0 ? NULL : BIO_new_mem_buf(text.data, (int)text.size);
-    GENERAL_NAMES *names = NULL;
-    X509 *certificate;
-    while (input != NULL && names == NULL &&
-           (certificate = PEM_read_bio_X509(input, NULL, NULL, NULL)) != NULL) {
-        names = X509_check_ca(certificate) != 0 ? NULL : certificate_names(certificate);
-        X509_free(certificate);
-    }
-    BIO_free(input);
-    ERR_clear_error();
-    return names;
-}
-
 /* ---- issuing ---- */
 
 int signer_open(struct signer *signer, const char *path)
@@ -183,27 +168,64 @@ void signer_name_client(const char *user, char ret_name[SIGNER_NAME_SIZE])
     (void)snprintf(ret_name, SIGNER_NAME_SIZE, "client-%s", user);
 }
 
-int signer_add_server(struct signer *signer, const char *host, struct slice previous,
-                      struct certificate_pair *ret_pair)
+int signer_add_server(struct signer *signer, const char *host, struct certificate_pair *ret_pair)
 {
     char name[SIGNER_NAME_SIZE];
     signer_name_server(host, name);
     X509 *existing = NULL;
     GENERAL_NAMES *names = GENERAL_NAMES_new();
-    GENERAL_NAMES *kept = names_in(previous);
     int err = certificate_directory_read(&signer->directory, name, &existing);
     const bool is_merged =
         certificate_names_merge(names, signer->more_names) &&
-        (existing != NULL ||
-         certificate_names_merge(names, kept != NULL ? kept : signer->shared_names));
+        (existing != NULL || certificate_names_merge(names, signer->shared_names));
     CHECK(is_merged);
     const struct certificate_request request = {
         .kind = CERTIFICATE_SERVER, .name = host, .more_names = names, .days = signer->days};
     err = err != 0 ? err : certificate_directory_add(&signer->directory, name, &request, ret_pair);
-    GENERAL_NAMES_free(kept);
     GENERAL_NAMES_free(names);
     X509_free(existing);
     return err;
+}
+
+/* Appends the certificate, and also the key unless that is the one of `old`. */
+static int put_signed(struct signer *signer, const char *host, const GENERAL_NAMES *names,
+                      const X509 *old, struct buf *out)
+{
+    const struct certificate_request request = {
+        .kind = CERTIFICATE_SERVER, .name = host, .more_names = names, .days = signer->days};
+    EVP_PKEY *new_key = old == NULL ? certificate_key_new() : NULL;
+    EVP_PKEY *key = old == NULL ? new_key : X509_get0_pubkey(old);
+    X509 *made =
+        key == NULL ? NULL : certificate_new(&request, key, &signer->directory.authority, old);
+    BIO *text = BIO_new(BIO_s_mem());
+    const bool is_made =
+        made != NULL && PEM_write_bio_X509(text, made) == 1 &&
+        (old != NULL || PEM_write_bio_PrivateKey(text, key, NULL, NULL, 0, NULL, NULL) == 1);
+    pem_take_output(text, out);
+    X509_free(made);
+    EVP_PKEY_free(new_key);
+    return is_made ? 0
+                   : EXPLAINED(KV_ERR_IO, signer->directory.error, sizeof signer->directory.error,
+                               "OpenSSL cannot sign a certificate for %s", host);
+}
+
+int signer_put_machine(struct signer *signer, const char *host, struct slice model, struct buf *out)
+{
+    GENERAL_NAMES *names = pem_more_names(model);
+    CHECK(certificate_names_merge(names, signer->more_names) &&
+          certificate_names_merge(names, model.size == 0 ? signer->shared_names : NULL));
+    int err = certificate_directory_put_authorities(&signer->directory, out);
+    err = err != 0 ? err : put_signed(signer, host, names, NULL, out);
+    GENERAL_NAMES_free(names);
+    return err;
+}
+
+int signer_renew_machine(struct signer *signer, const char *host, X509 *old, struct buf *out)
+{
+    const bool is_due = certificate_is_due(old, signer->more_names) ||
+                        X509_verify(old, signer->directory.authority.key) != 1;
+    ERR_clear_error();
+    return is_due ? put_signed(signer, host, signer->more_names, old, out) : 0;
 }
 
 int signer_add_client(struct signer *signer, const char *user, struct certificate_pair *ret_pair)

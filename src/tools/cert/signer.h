@@ -34,10 +34,17 @@ enum { SIGNER_NAME_SIZE = ADDRESS_SIZE_MAX + 16 };
 void signer_name_server(const char *host, char ret_name[SIGNER_NAME_SIZE]);
 void signer_name_client(const char *user, char ret_name[SIGNER_NAME_SIZE]);
 
-/* Issues a host's certificate, or renews it if necessary. A new one also gets the names of the
- * server certificate in the PEM text `previous`, or the shared names if that is empty. */
-int signer_add_server(struct signer *signer, const char *host, struct slice previous,
-                      struct certificate_pair *ret_pair);
+/* Issues a host's certificate, or renews it if necessary. A new one also gets the shared names. */
+int signer_add_server(struct signer *signer, const char *host, struct certificate_pair *ret_pair);
+
+/* Appends the CAs, and a certificate and a new key for a machine. The directory keeps neither. The
+ * certificate also gets the additional names of the one in the PEM text `model`. */
+int signer_put_machine(struct signer *signer, const char *host, struct slice model,
+                       struct buf *out);
+
+/* Appends a new certificate for the key and the names of a machine's, if that expires soon, lacks
+ * one of --names, or is from another CA. */
+int signer_renew_machine(struct signer *signer, const char *host, X509 *old, struct buf *out);
 
 /* Issues a user's certificate, or renews it if necessary. */
 int signer_add_client(struct signer *signer, const char *user, struct certificate_pair *ret_pair);

@@ -213,6 +213,7 @@ static void note_name(struct inspection *inspection, const char *name)
     case DATA_FILE_VOTE:
     case DATA_FILE_CRASH_RECORD:
     case DATA_FILE_FACTS:
+    case DATA_FILE_MACHINE:
     case DATA_FILE_GRAPH:
     case DATA_FILE_INDEX:
     case DATA_FILE_SNAPSHOT:

@@ -149,6 +149,7 @@ void cluster_directory_done(struct cluster_directory *directory)
 {
     signer_done(&directory->signer);
     buf_done(&directory->server_comments);
+    buf_done(&directory->model);
 }
 
 void cluster_directory_admin_path(const struct cluster_directory *directory,
@@ -182,45 +183,17 @@ uint64_t cluster_directory_next_server(const struct cluster_directory *directory
     return next_server(directory->path, after);
 }
 
-struct config_file *cluster_directory_read_server(const struct cluster_directory *directory,
-                                                  uint64_t id)
+uint64_t cluster_directory_find_machine(const struct cluster_directory *directory, const char *name)
 {
-    char path[CLUSTER_FILE_SIZE];
-    char error[OPTIONS_ERROR_SIZE];
-    struct config_file *file = NULL;
-    (void)cluster_directory_server_path(directory, id, path);
-    (void)config_file_read_first(path, error, sizeof error, &file);
-    /* The servers of a cluster that has become shard 0 keep their files without sections. */
-    const bool needs_section =
-        directory->has_shard && (directory->shard != 0 || config_file_has_sections(file));
-    if (file != NULL && needs_section && !config_file_select_shard(file, directory->shard)) {
-        config_file_free(file);
-        return NULL;
-    }
-    return file;
-}
-
-/* The address of a removed member is unknown, but its shard's section still has its id. */
-static bool describes(const struct config_file *file, const struct listed_member *member,
-                      bool has_shard)
-{
-    return has_shard && member->address[0] == '\0'
-               ? file->settings[OPTION_NODE_ID].number == member->id
-               : slice_equal(file->settings[OPTION_BIND].text, slice_of_string(member->address));
-}
-
-uint64_t cluster_directory_find_server(const struct cluster_directory *directory,
-                                       const struct listed_member *member)
-{
-    char path[CLUSTER_FILE_SIZE];
-    if (!directory->has_shard && cluster_directory_server_path(directory, member->id, path)) {
-        return member->id;
-    }
     uint64_t found = 0;
-    for (uint64_t id = 0; (id = next_server(directory->path, id)) != 0;) {
-        struct config_file *file = cluster_directory_read_server(directory, id);
-        if (file != NULL && describes(file, member, directory->has_shard)) {
-            found = id;
+    for (uint64_t number = 0; (number = next_server(directory->path, number)) != 0;) {
+        char path[CLUSTER_FILE_SIZE];
+        char error[OPTIONS_ERROR_SIZE];
+        struct config_file *file = NULL;
+        (void)cluster_directory_server_path(directory, number, path);
+        (void)config_file_read_first(path, error, sizeof error, &file);
+        if (file != NULL && slice_equal(cluster_file_address(file), slice_of_string(name))) {
+            found = number;
         }
         config_file_free(file);
     }
@@ -235,83 +208,71 @@ static int write_file(struct cluster_directory *directory, const char *path, str
     return config_save_text(path, text, errors->error, sizeof errors->error);
 }
 
-/* Appends the certificates to the text, and writes it. The key comes last and `tls = require`
- * first, so a truncated copy is refused instead of running without TLS. */
-static int write_with_pair(struct cluster_directory *directory, const char *path,
-                           const struct certificate_pair *pair, struct buf *text)
-{
-    buf_print(text, "\n# The CA, then this file's own certificate and key. `kvapp cert --renew` "
-                    "updates them.\n");
-    const int err = certificate_directory_bundle(&directory->signer.directory, pair, text);
-    return err != 0 ? err : write_file(directory, path, buf_slice(text));
-}
-
-static void format_server(const struct listed_member *member, const struct option_set *options,
-                          struct buf *out)
-{
-    struct option_set others = *options; /* borrows the values */
-    others.at[OPTION_TLS] = NULL;
-    buf_print(out,
-              "# Server %" PRIu64 " of a kvapp cluster. Keep this file secret: it contains a "
-              "private key.\n"
-              "# `kvapp server --help` lists the options, and `kvapp config check FILE` checks "
-              "them.\n"
-              "tls = %s\n",
-              member->id, options->at[OPTION_TLS] != NULL ? options->at[OPTION_TLS] : "require");
-    option_set_write_lines(&others, out);
-}
-
-int cluster_directory_write_server(struct cluster_directory *directory,
-                                   const struct listed_member *member,
-                                   const struct option_set *options)
-{
-    return cluster_directory_write_machine(directory, member, options, slice_of(NULL, 0));
-}
-
+/* The key comes last and `tls = require` first, so a truncated copy is refused instead of running
+ * without TLS. */
 int cluster_directory_write_machine(struct cluster_directory *directory,
                                     const struct listed_member *machine,
                                     const struct option_set *options, struct slice sections)
 {
     char host[ADDRESS_SIZE_MAX];
     char path[CLUSTER_FILE_SIZE];
-    struct certificate_pair pair;
     struct buf text = {0};
+    struct option_set others = *options; /* borrows the values */
+    others.at[OPTION_TLS] = NULL;
     address_host(machine->address, host);
     (void)cluster_directory_server_path(directory, machine->id, path);
-    format_server(machine, options, &text);
+    buf_print(&text,
+              "# A machine of a kvapp cluster. Keep this file secret: it contains a private key.\n"
+              "# `kvapp server --help` lists the options, and `kvapp config check FILE` checks "
+              "them.\n"
+              "tls = %s\n",
+              options->at[OPTION_TLS] != NULL ? options->at[OPTION_TLS] : "require");
+    option_set_write_lines(&others, &text);
     buf_append_slice(&text, sections);
     buf_append_slice(&text, buf_slice(&directory->server_comments));
-    int err = signer_add_server(&directory->signer, host, slice_of(NULL, 0), &pair);
-    err = err != 0 ? err : write_with_pair(directory, path, &pair, &text);
+    buf_print(&text, "\n# The first CA and certificate, and the key. Later ones come from the "
+                     "cluster.\n");
+    int err = signer_put_machine(&directory->signer, host, buf_slice(&directory->model), &text);
+    err = err != 0 ? err : write_file(directory, path, buf_slice(&text));
     buf_done(&text);
     return err;
+}
+
+static int put_user(struct cluster_directory *directory, const char *user, struct buf *out)
+{
+    struct certificate_pair pair;
+    const int err = signer_add_client(&directory->signer, user, &pair);
+    return err != 0 ? err : certificate_directory_bundle(&directory->signer.directory, &pair, out);
 }
 
 int cluster_directory_write_admin(struct cluster_directory *directory,
                                   const struct option_set *options, const char *password)
 {
     char path[CLUSTER_FILE_SIZE];
-    struct certificate_pair pair;
     struct buf text = {0};
     cluster_directory_admin_path(directory, path);
     buf_print(&text, "# The administrator's login for a kvapp cluster. Keep this file secret.\n"
                      "tls = require\n");
     option_set_write_lines(options, &text);
     buf_print(&text, "%s = %s\n", config_password.name, password);
-    int err = signer_add_client(&directory->signer, options->at[OPTION_USER], &pair);
-    err = err != 0 ? err : write_with_pair(directory, path, &pair, &text);
+    buf_print(&text, "\n# The CA, then this file's own certificate and key. `kvapp cert --renew` "
+                     "updates them.\n");
+    int err = put_user(directory, options->at[OPTION_USER], &text);
+    err = err != 0 ? err : write_file(directory, path, buf_slice(&text));
     buf_done(&text);
     return err;
 }
 
 struct slice cluster_file_address(const struct config_file *file)
 {
-    return config_file_setting(file, config_file_next_shard(file, 0), OPTION_BIND)->text;
+    return file->settings[OPTION_MACHINE].line != 0
+               ? file->settings[OPTION_MACHINE].text
+               : config_file_setting(file, config_file_next_shard(file, 0), OPTION_BIND)->text;
 }
 
-/* Finds or issues the certificate that a file needs. */
-static int add_pair(struct cluster_directory *directory, const struct config_file *file,
-                    struct certificate_pair *ret_pair)
+/* Appends the blocks that a file needs. */
+static int put_blocks(struct cluster_directory *directory, const struct config_file *file,
+                      struct buf *out)
 {
     const struct slice owner =
         file->is_for_client ? file->settings[OPTION_USER].text : cluster_file_address(file);
@@ -320,26 +281,25 @@ static int add_pair(struct cluster_directory *directory, const struct config_fil
                        file->path, file->is_for_client ? "user" : "bind");
     }
     if (file->is_for_client) {
-        return signer_add_client(&directory->signer, (const char *)owner.data, ret_pair);
+        return put_user(directory, (const char *)owner.data, out);
     }
     char host[ADDRESS_SIZE_MAX];
     address_host((const char *)owner.data, host);
-    struct buf previous = {0};
-    config_copy_blocks(buf_slice(&file->text), &previous);
-    const int err = signer_add_server(&directory->signer, host, buf_slice(&previous), ret_pair);
-    buf_done(&previous);
+    struct buf own = {0};
+    config_copy_blocks(buf_slice(&file->text), &own);
+    const int err =
+        signer_put_machine(&directory->signer, host,
+                           buf_slice(directory->model.size > 0 ? &directory->model : &own), out);
+    buf_done(&own);
     return err;
 }
 
 int cluster_directory_refresh(struct cluster_directory *directory, const struct config_file *file,
                               bool *ret_has_changed)
 {
-    struct certificate_pair pair;
     struct buf blocks = {0};
     struct buf text = {0};
-    int err = add_pair(directory, file, &pair);
-    err =
-        err != 0 ? err : certificate_directory_bundle(&directory->signer.directory, &pair, &blocks);
+    int err = put_blocks(directory, file, &blocks);
     config_edit_blocks(buf_slice(&file->text), buf_slice(&blocks), &text);
     *ret_has_changed = err == 0 && !slice_equal(buf_slice(&text), buf_slice(&file->text));
     if (*ret_has_changed) {

@@ -2,14 +2,14 @@
  * The directory that `kvapp init` creates on the administrator's machine:
  *
  *     admin.conf       the members, the administrator's login, and certificates
- *     server-ID.conf   everything that server ID needs; with shards, all servers of a machine
+ *     server-N.conf    the file of a machine, with its key, for `kvapp join`
  *     founding.ticket  until the first command has founded the cluster (connection/found.h)
  *     revoked.txt      the revoked keys (revoked_file.h)
  *     withdrawn.txt    the changed and deleted users (withdrawn_file.h)
- *     certs/           the CA, and the certificates that the files above embed (tools/cert)
+ *     certs/           the CA, and the certificates of users (tools/cert)
  *
- * The file of a removed server stays, so that its id is not used again. Functions return 0, or a
- * KV_ERR_* with a message in cluster_directory_error.
+ * The cluster describes its machines itself, so a machine's file may be deleted once it is
+ * installed. Functions return 0, or a KV_ERR_* with a message in cluster_directory_error.
  */
 #ifndef TOOLS_SETUP_CLUSTER_DIRECTORY_H
 #define TOOLS_SETUP_CLUSTER_DIRECTORY_H
@@ -31,8 +31,7 @@ struct cluster_directory {
     char certificates[CLUSTER_FILE_SIZE];
     struct signer signer;
     struct buf server_comments; /* for the end of new servers' files */
-    bool has_shard;             /* Members are those of `shard`. The caller sets both fields. */
-    unsigned shard;
+    struct buf model;           /* a certificate whose additional names new machines get */
 };
 
 /* ---- finding it ---- */
@@ -80,21 +79,12 @@ bool cluster_directory_server_path(const struct cluster_directory *directory, ui
 /* Returns the lowest id above `after` that has a server file, or 0. */
 uint64_t cluster_directory_next_server(const struct cluster_directory *directory, uint64_t after);
 
-/* Reads server-ID.conf, and selects the shard's section. Returns NULL if either is missing. */
-struct config_file *cluster_directory_read_server(const struct cluster_directory *directory,
-                                                  uint64_t id);
+/* Returns the number of the newest file of the machine with this name, or 0. */
+uint64_t cluster_directory_find_machine(const struct cluster_directory *directory,
+                                        const char *name);
 
-/* Returns the id in the name of a member's file, or 0 if it has none. A server that --replace-lost
- * has given a new id keeps its old file. */
-uint64_t cluster_directory_find_server(const struct cluster_directory *directory,
-                                       const struct listed_member *member);
-
-/* Issues a certificate, and creates or replaces the server's file. */
-int cluster_directory_write_server(struct cluster_directory *directory,
-                                   const struct listed_member *member,
-                                   const struct option_set *options);
-
-/* The same for the file of a machine, whose common `options` are followed by `sections`. */
+/* Issues a key and a certificate, and creates or replaces the file with the number `machine->id`.
+ * The common `options` are followed by `sections`. */
 int cluster_directory_write_machine(struct cluster_directory *directory,
                                     const struct listed_member *machine,
                                     const struct option_set *options, struct slice sections);
@@ -103,8 +93,8 @@ int cluster_directory_write_machine(struct cluster_directory *directory,
 int cluster_directory_write_admin(struct cluster_directory *directory,
                                   const struct option_set *options, const char *password);
 
-/* Makes a server's or the administrator's file embed the current certificates, and issues missing
- * ones. */
+/* Makes the administrator's file embed the current certificates, and issues missing ones. A
+ * machine's file gets a new key. */
 int cluster_directory_refresh(struct cluster_directory *directory, const struct config_file *file,
                               bool *ret_has_changed);
 
@@ -112,7 +102,7 @@ int cluster_directory_refresh(struct cluster_directory *directory, const struct 
 int cluster_directory_edit(struct cluster_directory *directory, const char *path,
                            const struct config_change *changes, size_t count);
 
-/* Returns the address in a server's file, or in its first section. It may be empty. */
+/* Returns the name of the machine that a file is for. It may be empty. */
 struct slice cluster_file_address(const struct config_file *file);
 
 /* Creates a random password that needs no quoting in a shell, a URL or a file. */

@@ -48,7 +48,7 @@ bool handover_write(FILE *out, const struct config_file *file,
     struct buf authorities = {0};
     struct buf names = {0};
     config_copy_blocks(buf_slice(&file->text), &blocks);
-    pem_put_authorities(buf_slice(&blocks), &authorities);
+    pem_put_certificates(buf_slice(&blocks), PEM_AUTHORITIES, &authorities);
     pem_put_more_names(buf_slice(&blocks), &names);
     buf_done(&blocks);
     json_t *json = json_pack("{s:s, s:s, s:o, s:o, s:o, s:o, s:o}", "user", user, "password",

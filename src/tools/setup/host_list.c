@@ -208,6 +208,12 @@ bool host_is_same(const char *address, const char *other)
     return strcasecmp(hosts[0], hosts[1]) == 0;
 }
 
+bool machine_place_has(const struct machine_place *place, const char *address)
+{
+    return host_is_same(place->address, address) &&
+           (!place->has_port || host_port(place->address) == host_port(address));
+}
+
 uint32_t host_port(const char *address)
 {
     return (uint32_t)strtoul(strrchr(address, ':') + 1, NULL, 10);

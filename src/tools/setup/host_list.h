@@ -49,6 +49,15 @@ void host_list_write_all_shards(const char *lists, const struct shard_directory 
 /* Whether two addresses have the same host. */
 bool host_is_same(const char *address, const char *other);
 
+/* A host as the user has named it. */
+struct machine_place {
+    char name[ADDRESS_SIZE_MAX];
+    char address[ADDRESS_SIZE_MAX];
+    bool has_port; /* Otherwise any port of the host matches. */
+};
+
+bool machine_place_has(const struct machine_place *place, const char *address);
+
 /* Returns the port of a valid address. */
 uint32_t host_port(const char *address);
 

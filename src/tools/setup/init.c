@@ -257,7 +257,8 @@ static int write_files(struct init *init, const char *password, const char *old_
     for (size_t i = 0; i < init->members.count && err == 0; i++) {
         option_set_put_member(&init->server, &init->members.at[i]);
         option_set_put(&init->server, OPTION_WITNESS, is_witness(init, i) ? "yes" : NULL);
-        err = cluster_directory_write_server(&init->directory, &init->members.at[i], &init->server);
+        err = cluster_directory_write_machine(&init->directory, &init->members.at[i], &init->server,
+                                              slice_of(NULL, 0));
     }
     if (err == 0 && init->plan != NULL) {
         err = shard_files_write(init->plan, &init->server, &init->directory);

@@ -5,7 +5,6 @@
 #include "io/address.h"
 #include "tools/common/terminal.h"
 
-#include <inttypes.h>
 #include <limits.h>
 #include <stdlib.h>
 
@@ -36,32 +35,34 @@ static bool have_own_machines(const struct instructions *instructions)
            count_remote(&instructions->servers) == instructions->servers.count;
 }
 
-static void print_copies(const struct instructions *instructions)
+static void print_joins(const struct instructions *instructions)
 {
     const struct server_list *servers = &instructions->servers;
     if (count_remote(servers) == 0) {
         return;
     }
-    (void)fprintf(instructions->out, "\nCopy %s:\n\n",
-                  servers->count == 1 ? "the file to the server" : "each file to its server");
+    (void)fprintf(instructions->out, "\nInstall %s:\n\n",
+                  servers->count == 1 ? "the file on its machine" : "each file on its machine");
     for (size_t i = 0; i < servers->count; i++) {
-        const char *address = servers->at[i].address;
+        char host[ADDRESS_SIZE_MAX];
         char path[CLUSTER_FILE_SIZE];
-        char target[ADDRESS_SIZE_MAX + 16];
-        if (address_is_loopback(address)) {
+        if (address_is_loopback(servers->at[i].address)) {
             continue;
         }
+        address_host(servers->at[i].address, host);
         (void)cluster_directory_server_path(instructions->directory, servers->at[i].id, path);
-        (void)snprintf(target, sizeof target, "%.*s:%s", (int)(strrchr(address, ':') - address),
-                       address, have_own_machines(instructions) ? "kvapp.conf" : "");
-        (void)fputs("    scp -p", instructions->out);
+        (void)fputs("    ssh", instructions->out);
+        shell_quote_print(instructions->out, host);
+        (void)fputs(" kvapp join", instructions->out);
+        if (!have_own_machines(instructions)) {
+            shell_quote_print(instructions->out, strrchr(path, '/') + 1);
+        }
+        (void)fputs(" <", instructions->out);
         shell_quote_print_path(instructions->out, path);
-        shell_quote_print(instructions->out, target);
         (void)fputc('\n', instructions->out);
     }
 }
 
-/* Servers that share a machine each need their own data directory. */
 static void print_start_of_each(const struct instructions *instructions)
 {
     const struct server_list *servers = &instructions->servers;
@@ -74,9 +75,6 @@ static void print_start_of_each(const struct instructions *instructions)
         shell_quote_print(instructions->out, address_is_loopback(servers->at[i].address)
                                                  ? path
                                                  : strrchr(path, '/') + 1);
-        if (instructions->data_dir == NULL) {
-            (void)fprintf(instructions->out, " --data-dir data%" PRIu64, servers->at[i].id);
-        }
         (void)fputc('\n', instructions->out);
     }
 }
@@ -96,9 +94,6 @@ static const char *container_listen_option(const struct instructions *instructio
 
 static const char *data_dir_clause(const char *data_dir)
 {
-    if (data_dir == NULL) {
-        return ", which keeps its data in ./data";
-    }
     return strcmp(data_dir, CONFIG_AUTO_DATA_DIR) == 0
                ? ", which keeps its data in the directory `data` next to the file"
                : "";
@@ -106,7 +101,7 @@ static const char *data_dir_clause(const char *data_dir)
 
 void instructions_print_start(const struct instructions *instructions)
 {
-    print_copies(instructions);
+    print_joins(instructions);
     if (instructions->restores && have_own_machines(instructions)) {
         (void)fputs("\nCopy the same backup to each server, and restore it there. docs/BACKUP.md\n"
                     "has the commands for the Debian package:\n\n"
@@ -127,9 +122,7 @@ void instructions_print_start(const struct instructions *instructions)
         "\nStart kvapp on %s in one of three ways.\n"
         "With the binary%s:\n\n"
         "    kvapp server --config kvapp.conf\n\n"
-        "With the Debian package:\n\n"
-        "    sudo install -o kvapp -m 600 kvapp.conf /etc/kvapp/\n"
-        "    sudo systemctl enable --now kvapp\n\n"
+        "With the Debian package, run `sudo kvapp join` instead, which also starts the service.\n\n"
         "In a container:\n\n"
         "    sudo install -d -o 65532 /etc/kvapp\n"
         "    sudo install -o 65532 -m 600 kvapp.conf /etc/kvapp/\n"
@@ -139,18 +132,6 @@ void instructions_print_start(const struct instructions *instructions)
         instructions->servers.count == 1 ? "that machine" : "each machine",
         data_dir_clause(instructions->data_dir), container_listen_option(instructions),
         KVAPP_VERSION);
-}
-
-void instructions_print_reload(const struct instructions *instructions)
-{
-    print_copies(instructions);
-    (void)fputs(
-        "\nInstall it in place of the old file, and keep any options that were set only there.\n"
-        "Then start kvapp, or reload it if it is running, with one of:\n\n"
-        "    kvapp config reload PID\n"
-        "    sudo systemctl reload kvapp\n"
-        "    docker kill --signal HUP kvapp\n",
-        instructions->out);
 }
 
 void instructions_print_update(const struct instructions *instructions)
@@ -163,7 +144,7 @@ void instructions_print_update(const struct instructions *instructions)
                     out);
         return;
     }
-    (void)fputs("\nInstall the certificates on the servers, which switch within seconds:\n\n", out);
+    (void)fputs("\nInstall the new keys on the machines, which switch within seconds:\n\n", out);
     for (size_t i = 0; i < servers->count; i++) {
         char host[ADDRESS_SIZE_MAX];
         char path[CLUSTER_FILE_SIZE];

@@ -1,5 +1,5 @@
 /*
- * Prints how to copy the servers' files and how to start the servers.
+ * Prints how to install the machines' files and how to start kvapp.
  *
  * If each server has its own machine, its file is named kvapp.conf there, so the same start command
  * works on all machines. Servers that share a machine keep their original file names.
@@ -15,7 +15,7 @@ struct instructions {
     const struct cluster_directory *directory;
     struct server_list servers; /* whose files are new */
     bool share_machines;        /* Two members of the cluster have the same host. */
-    const char *data_dir;       /* in their files; NULL in those of version 0.7 */
+    const char *data_dir;       /* in their files */
     bool restores;              /* They first get a backup. */
     bool has_shards;            /* The files have sections. */
 };
@@ -25,10 +25,7 @@ bool instructions_find_shared_machine(const struct listed_member *members, size_
 
 void instructions_print_start(const struct instructions *instructions);
 
-/* For a machine whose file has a new section, and whose service may be running. */
-void instructions_print_reload(const struct instructions *instructions);
-
-/* For running servers whose files have new certificates (`kvapp cert --install`). */
+/* For running machines whose files have new keys (`kvapp cert --install`). */
 void instructions_print_update(const struct instructions *instructions);
 
 /* Prints the command that sets KVAPP_CONFIG, unless tools already find the administrator's file. */

@@ -147,7 +147,8 @@ static int read_server(struct move *move, size_t place)
     const struct listed_member *member = &move->members.at[place];
     char path[CLUSTER_FILE_SIZE];
     char error[OPTIONS_ERROR_SIZE];
-    const uint64_t id = cluster_directory_find_server(&move->directory, member);
+    const uint64_t id =
+        cluster_directory_server_path(&move->directory, member->id, path) ? member->id : 0;
     if (id == 0) {
         (void)cluster_directory_server_path(&move->directory, member->id, path);
         return tool_error("init", EXIT_FAILED,

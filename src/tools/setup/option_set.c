@@ -23,6 +23,14 @@ void option_set_put_all(struct option_set *set, const struct option_set *other)
     }
 }
 
+uint64_t option_set_number(const struct option_set *set, enum option_id id)
+{
+    const char *text = set->at[id] != NULL ? set->at[id] : option_table[id].initial;
+    uint64_t number = 0;
+    return text != NULL && option_parse(&option_table[id], slice_of_string(text), &number) ? number
+                                                                                           : 0;
+}
+
 void option_set_put_member(struct option_set *set, const struct listed_member *member)
 {
     char id[24];
@@ -35,7 +43,7 @@ bool option_identifies_server(enum option_id id)
 {
     return id == OPTION_NODE_ID || id == OPTION_BIND || id == OPTION_CLUSTER || id == OPTION_JOIN ||
            id == OPTION_TLS_CERT || id == OPTION_TLS_KEY || id == OPTION_TLS_CA ||
-           id == OPTION_WITNESS ||
+           id == OPTION_WITNESS || id == OPTION_MACHINE ||
            id == OPTION_REQUIREPASS_FILE; /* The password itself is replicated. */
 }
 

@@ -17,6 +17,9 @@ void option_set_put(struct option_set *set, enum option_id id, const char *value
 /* Copies the options that are set in `other`. */
 void option_set_put_all(struct option_set *set, const struct option_set *other);
 
+/* Returns the number of an option or of its default, or 0. */
+uint64_t option_set_number(const struct option_set *set, enum option_id id);
+
 /* Sets node-id and bind. */
 void option_set_put_member(struct option_set *set, const struct listed_member *member);
 

@@ -1,19 +1,21 @@
 #include "tools/setup/renew.h"
 
 #include "base/escape.h"
+#include "config/program/clock.h"
+#include "tools/cert/pem_keys.h"
 #include "tools/common/cli.h"
 #include "tools/common/exit_status.h"
-#include "tools/connection/shard_discovery.h"
-#include "tools/setup/host_list.h"
-#include "tools/setup/instructions.h"
-#include "tools/shell/status/info.h"
+#include "tools/shell/machines.h"
 
-#include <inttypes.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { DAY_S = 24 * 60 * 60 };
+enum {
+    POLL_MS = 100,
+    INSTALL_MS = 5000, /* for the machines to report their new certificates */
+    RELOAD_MS = 4500,  /* A server reads them after two checks, which are two seconds apart. */
+};
 
 /* ---- certificates ---- */
 
@@ -111,23 +113,24 @@ static int renew_plain(const struct options *options, const char *path)
 
 struct renewal {
     struct cluster_directory directory;
-    struct kvapp_client *client; /* of the present shard; NULL: no server replies */
-    struct instructions remaining;
-    struct kvapp_peers peers; /* zeroed if the cluster has not replied */
+    struct kvapp_client *client;
+    struct buf authorities; /* those of ca.pem */
+    struct buf description;
+    size_t change_count; /* in the cluster */
     size_t error_count;
     bool has_new_admin;
 };
 
-/* Updates a file's certificates. Returns false after printing an error. */
-static bool refresh(struct renewal *renewal, const char *path, bool *ret_has_changed)
+/* Updates the certificates in the administrator's file. Returns false after printing an error. */
+static bool refresh(struct renewal *renewal, const char *path)
 {
     char error[OPTIONS_ERROR_SIZE];
     struct config_file *file = NULL;
     const char *failure =
         config_file_read_first(path, error, sizeof error, &file) > 0 ? error : NULL;
-    *ret_has_changed = false;
+    bool has_changed = false;
     if (failure == NULL &&
-        cluster_directory_refresh(&renewal->directory, file, ret_has_changed) != 0) {
+        cluster_directory_refresh(&renewal->directory, file, &has_changed) != 0) {
         failure = cluster_directory_error(&renewal->directory);
     }
     config_file_free(file);
@@ -135,67 +138,11 @@ static bool refresh(struct renewal *renewal, const char *path, bool *ret_has_cha
         (void)fflush(stdout);
         (void)tool_error("cert", EXIT_FAILED, "not updated: %s", failure);
         renewal->error_count++;
-    } else if (*ret_has_changed) {
+    } else if (has_changed) {
+        renewal->has_new_admin = true;
         (void)printf("%-34s  updated\n", path);
     }
     return failure == NULL;
-}
-
-/* Begins a sentence about a member. */
-static void print_member(const struct renewal *renewal, const struct listed_member *member)
-{
-    (void)printf("Node %" PRIu64, member->id);
-    if (renewal->directory.has_shard) {
-        (void)printf(" of shard %u", renewal->directory.shard);
-    }
-}
-
-enum served { SERVED_UNKNOWN, SERVED_OLD, SERVED_VALID };
-
-/* Asks a running server whether its certificate expires soon. */
-static enum served ask_server(const struct renewal *renewal, const struct listed_member *member)
-{
-    static const char field[] = "certificate_remaining_seconds";
-    struct redis_link *link = redis_link_new(renewal->client, member->address, 0);
-    struct kvapp_reply info;
-    const bool is_known = info_ask(link, "everything", &info) && info_text(&info, field).size > 0;
-    const uint64_t days = is_known ? info_number(&info, field) / DAY_S : UINT64_MAX;
-    redis_link_free(link);
-    if (!is_known) {
-        print_member(renewal, member);
-        (void)printf(" does not say which certificate it uses.\n");
-    } else if (days < CERTIFICATE_RENEW_DAYS) {
-        print_member(renewal, member);
-        (void)printf(" still uses a certificate that expires in %" PRIu64 " days.\n", days);
-    }
-    return !is_known ? SERVED_UNKNOWN : days < CERTIFICATE_RENEW_DAYS ? SERVED_OLD : SERVED_VALID;
-}
-
-/* Installing a certificate twice does no harm, so a server that does not reply is listed too. */
-static void renew_member(struct renewal *renewal, const struct listed_member *member,
-                         bool is_witness)
-{
-    if (is_witness) {
-        print_member(renewal, member);
-        (void)printf(" is a witness, so its certificate cannot be checked.\n");
-    }
-    const enum served served =
-        renewal->client == NULL || is_witness ? SERVED_UNKNOWN : ask_server(renewal, member);
-    struct listed_member named = *member;
-    named.id = cluster_directory_find_server(&renewal->directory, member);
-    if (named.id == 0) {
-        print_member(renewal, member);
-        (void)printf(" has no file in %s: renew its certificate where it was issued.\n",
-                     renewal->directory.path);
-        renewal->error_count += served == SERVED_OLD;
-        return;
-    }
-    char path[CLUSTER_FILE_SIZE];
-    (void)cluster_directory_server_path(&renewal->directory, named.id, path);
-    bool has_changed = false;
-    if (refresh(renewal, path, &has_changed) && (has_changed || served != SERVED_VALID)) {
-        server_list_add(&renewal->remaining.servers, &named);
-    }
 }
 
 static const char *no_environment(void *context, const char *name)
@@ -205,64 +152,115 @@ static const char *no_environment(void *context, const char *name)
     return NULL;
 }
 
-/* Finds the members. Those in the administrator's file may be outdated, so it asks the cluster. */
-static void find_members(struct renewal *renewal, const struct cli_connection *connection,
-                         struct address_list *ret_members)
+/* Returns whether the request has succeeded. A shard that is down gets the change later. */
+static bool note_change(struct renewal *renewal, int status)
 {
-    char error[OPTIONS_ERROR_SIZE];
-    char subject[32] = "The cluster";
-    struct kvapp_client_options options = connection->options;
-    options.no_session = true;
-    options.has_shard = renewal->directory.has_shard;
-    options.shard = renewal->directory.shard;
-    if (options.has_shard) {
-        (void)snprintf(subject, sizeof subject, "Shard %u", options.shard);
+    const bool is_done = status == 0 || status == KV_ERR_OUTCOME_UNKNOWN;
+    renewal->change_count += is_done;
+    if (!is_done) {
+        (void)fflush(stdout);
+        renewal->error_count +=
+            tool_error("cert", EXIT_FAILED, "%s", kvapp_client_error(renewal->client)) != 0;
     }
-    if (address_list_parse_shard(options.cluster, options.shard, ret_members, error,
-                                 sizeof error) != 0) {
-        ret_members->count = 0;
-    }
-    if (kvapp_client_new(&options, &renewal->client) != 0) {
-        (void)printf("%s cannot be checked: %s\n", subject, connection->reason);
-        return;
-    }
-    if (kvapp_members(renewal->client, &renewal->peers) != 0) {
-        (void)printf("%s cannot be checked: %s\n", subject, kvapp_client_error(renewal->client));
-        kvapp_client_free(renewal->client);
-        renewal->client = NULL;
-        return;
-    }
-    host_list_of_peers(&renewal->peers, ret_members);
+    return is_done;
 }
 
-/* A cluster without shards counts as one. */
-static void renew_shard(struct renewal *renewal, const struct cli_connection *connection)
+/* A machine without a recorded certificate has one from the operator's own CA. */
+static void renew_machine(struct renewal *renewal, const struct machine_record *record,
+                          struct slice trusted)
 {
-    struct address_list members = {0};
-    renewal->peers = (struct kvapp_peers){0};
-    find_members(renewal, connection, &members);
-    for (size_t i = 0; i < members.count; i++) {
-        const struct kvapp_peer *peer = host_list_find_peer(&renewal->peers, members.at[i].id);
-        renew_member(renewal, &members.at[i], peer != NULL && peer->witness);
+    char host[ADDRESS_SIZE_MAX];
+    struct buf renewed = {0};
+    struct signer *signer = &renewal->directory.signer;
+    X509 *old = pem_find_signed(record->certificate, trusted);
+    address_host(record->name, host);
+    if (old == NULL && record->certificate.size > 0) {
+        (void)printf("%-34s  kept     is from a CA that ca.pem lacks\n", record->name);
+    } else if (old != NULL && signer_renew_machine(signer, host, old, &renewed) != 0) {
+        renewal->error_count += tool_error("cert", EXIT_FAILED, "%s", signer->directory.error) != 0;
+    } else if (renewed.size > 0 &&
+               note_change(renewal,
+                           machines_record(renewal->client, record->name, buf_slice(&renewed)))) {
+        (void)printf("%-34s  renewed  the machine's certificate\n", record->name);
     }
-    renewal->remaining.share_machines = renewal->remaining.share_machines ||
-                                        instructions_find_shared_machine(members.at, members.count);
-    kvapp_client_free(renewal->client);
-    renewal->client = NULL;
+    X509_free(old);
+    buf_done(&renewed);
 }
 
-/* The administrator's file may lack the shards that splits have created. */
-static void complete_lists(const struct cli_connection *connection, struct buf *lists)
+/* Appends the machines that lack their certificate or the CAs, and returns their number. */
+static size_t list_lagging(const struct renewal *renewal, struct buf *names)
 {
-    struct kvapp_client *client = NULL;
-    const bool is_sharded = kvapp_client_new(&connection->options, &client) == 0 &&
-                            shard_discover(client).presence == SHARDS_PRESENT;
-    host_list_write_all_shards(connection->options.cluster,
-                               is_sharded ? shard_known_directory(client) : NULL, lists);
-    kvapp_client_free(client);
+    const struct slice description = buf_slice(&renewal->description);
+    const uint64_t authorities = description_authorities(description).version;
+    struct machine_record record;
+    size_t count = 0;
+    buf_clear(names);
+    for (struct reader items = reader_of(description); description_next_machine(&items, &record);) {
+        if (record.has_reported && record.certificate.size > 0 &&
+            record.installed < record.version + authorities) {
+            buf_print(names, "%s%s", count++ == 0 ? "" : ", ", record.name);
+        }
+    }
+    return count;
 }
 
-static void renew_members(struct renewal *renewal, const char *admin_path)
+/* The next step of a rotation is safe once the servers have noticed their new files. */
+static void await_machines(struct renewal *renewal, const char *result)
+{
+    struct buf names = {0};
+    const uint64_t until_ns = clock_now_ns() + INSTALL_MS * 1000000ULL;
+    (void)fflush(stdout);
+    while (machines_read(renewal->client, &renewal->description) == 0 &&
+           list_lagging(renewal, &names) > 0 && clock_now_ns() < until_ns) {
+        (void)kvapp_client_run(renewal->client, POLL_MS);
+    }
+    (void)usleep(RELOAD_MS * 1000);
+    (void)printf("The machines %s.\n", result);
+    if (names.size > 0) {
+        (void)printf("These have not replied, and catch up when they are back: %.*s\n",
+                     SLICE_ARGS(buf_slice(&names)));
+    }
+    buf_done(&names);
+}
+
+static bool has_several(struct slice authorities)
+{
+    struct buf keys = {0};
+    pem_add_keys(authorities, PEM_AUTHORITIES, &keys);
+    const bool has_more = keys.size > KEY_HASH_SIZE;
+    buf_done(&keys);
+    return has_more;
+}
+
+/* A running server takes a certificate only from a CA that it and its peers trust. */
+static void send_authorities(struct renewal *renewal)
+{
+    const struct slice authorities = buf_slice(&renewal->authorities);
+    const struct slice recorded =
+        description_authorities(buf_slice(&renewal->description)).certificates;
+    const bool is_first = recorded.size == 0 && !has_several(authorities);
+    if (!is_first && !slice_equal(recorded, authorities) &&
+        note_change(renewal, machines_change(renewal->client, "authorities", authorities))) {
+        await_machines(renewal, "trust the CAs in ca.pem");
+    }
+}
+
+static void send_certificates(struct renewal *renewal)
+{
+    struct machine_record record;
+    const size_t before = renewal->change_count;
+    for (struct reader items = reader_of(buf_slice(&renewal->description));
+         renewal->error_count == 0 && description_next_machine(&items, &record);) {
+        renew_machine(renewal, &record, buf_slice(&renewal->authorities));
+    }
+    if (renewal->change_count > before) {
+        await_machines(renewal, "use their new certificates");
+    }
+}
+
+enum step { STEP_TRY_AUTHORITIES, STEP_ALL };
+
+static void update_cluster(struct renewal *renewal, const char *admin_path, enum step step)
 {
     const struct slice words[] = {slice_of_string("client"), slice_of_string("--config"),
                                   slice_of_string(admin_path)};
@@ -273,21 +271,39 @@ static void renew_members(struct renewal *renewal, const char *admin_path)
         renewal->error_count += tool_error("cert", EXIT_FAILED, "%s", error) != 0;
         return;
     }
-    if (cli_connection_init(&connection, &options)) {
-        struct buf lists = {0};
-        complete_lists(&connection, &lists);
-        connection.options.cluster = (const char *)lists.data;
-        const size_t count = address_list_count_shards(connection.options.cluster);
-        renewal->directory.has_shard = count > 1;
-        for (unsigned shard = 0; shard < count; shard++) {
-            renewal->directory.shard = shard;
-            renew_shard(renewal, &connection);
+    const bool has_client = cli_connection_init(&connection, &options) &&
+                            kvapp_client_new(&connection.options, &renewal->client) == 0;
+    if (has_client && machines_read(renewal->client, &renewal->description) == 0) {
+        send_authorities(renewal);
+        if (step == STEP_ALL) {
+            send_certificates(renewal);
         }
-        buf_done(&lists);
-    } else {
-        renewal->error_count += tool_error("cert", EXIT_FAILED, "%s", connection.reason) != 0;
+    } else if (step == STEP_ALL) {
+        (void)fflush(stdout);
+        renewal->error_count +=
+            tool_error("cert", EXIT_FAILED,
+                       "the machines get their certificates through the cluster, which needs a "
+                       "leader and a finished upgrade: %s",
+                       has_client ? kvapp_client_error(renewal->client) : connection.reason) != 0;
+    }
+    if (has_client) {
+        kvapp_client_free(renewal->client);
     }
     options_done(&options);
+}
+
+/* Every machine's recorded certificate is from the new CA by now. */
+static void drop_in_cluster(struct renewal *renewal, const struct options *options,
+                            const char *admin_path)
+{
+    struct signer *signer = &renewal->directory.signer;
+    buf_clear(&renewal->authorities);
+    if (drop_old_authorities(signer, options) != 0 ||
+        certificate_directory_put_authorities(&signer->directory, &renewal->authorities) != 0) {
+        renewal->error_count += tool_error("cert", EXIT_FAILED, "%s", signer->directory.error) != 0;
+    } else if (refresh(renewal, admin_path)) {
+        update_cluster(renewal, admin_path, STEP_ALL);
+    }
 }
 
 static int renew_cluster(struct renewal *renewal, const struct options *options, const char *path)
@@ -306,22 +322,27 @@ static int renew_cluster(struct renewal *renewal, const struct options *options,
                           admin_path);
     }
     if (cluster_directory_open(directory) != 0 ||
-        drop_old_authorities(&directory->signer, options) != 0) {
+        certificate_directory_put_authorities(&directory->signer.directory,
+                                              &renewal->authorities) != 0) {
         return tool_error("cert", EXIT_FAILED, "%s", cluster_directory_error(directory));
     }
     const struct renewed renewed = renew_certificates(&directory->signer, true);
-    renewal->remaining = (struct instructions){.out = stdout, .directory = directory};
-    if (refresh(renewal, admin_path, &renewal->has_new_admin)) {
-        renew_members(renewal, admin_path);
+    /* The administrator's next certificate works only once the servers trust its CA. But the
+     * present one may have expired, so the first attempt may fail. */
+    if (has_several(buf_slice(&renewal->authorities))) {
+        update_cluster(renewal, admin_path, STEP_TRY_AUTHORITIES);
     }
-    if (renewal->remaining.servers.count > 0) {
-        instructions_print_update(&renewal->remaining);
+    if (renewal->error_count == 0 && refresh(renewal, admin_path)) {
+        update_cluster(renewal, admin_path, STEP_ALL);
+    }
+    if (renewal->error_count == 0 && options_given(options, OPTION_DROP_OLD_CA)) {
+        drop_in_cluster(renewal, options, admin_path);
     }
     if (renewed.count > 0 || renewal->has_new_admin) {
         (void)printf("\nAlso update the copies of %s and of renewed client certificates, if there "
                      "are any.\n",
                      OPTIONS_ADMIN_FILE);
-    } else if (renewal->remaining.servers.count + renewal->error_count + renewed.error_count == 0) {
+    } else if (renewal->change_count + renewal->error_count + renewed.error_count == 0) {
         renew_print_nothing();
     }
     return renewal->error_count + renewed.error_count == 0 ? EXIT_DONE : EXIT_FAILED;
@@ -365,5 +386,7 @@ int renew_main(const struct options *options)
     struct renewal renewal = {0};
     const int exit_status = renew_cluster(&renewal, options, path);
     cluster_directory_done(&renewal.directory);
+    buf_done(&renewal.authorities);
+    buf_done(&renewal.description);
     return exit_status;
 }

@@ -1,8 +1,9 @@
 /*
  * `kvapp cert --renew`: renews the certificates of a directory, and says what remains to be done.
  *
- * In the directory of `kvapp init`, it also updates the files that embed them. It then asks each
- * member whether it still has an old certificate. Renewal itself needs no running server.
+ * In the directory of `kvapp init`, it also updates the administrator's file, and gives the cluster
+ * the CAs and new certificates for its machines' recorded keys. It signs only what one of those CAs
+ * has signed before, so nobody can get a certificate by changing the description.
  */
 #ifndef TOOLS_SETUP_RENEW_H
 #define TOOLS_SETUP_RENEW_H

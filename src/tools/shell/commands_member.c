@@ -98,7 +98,7 @@ static enum exit_status change_and_advise(struct cli *cli, struct flags flags,
 static enum exit_status run_add(struct cli *cli, const struct cli_call *call)
 {
     struct new_member new = {.is_witness = has_flag(call, OPTION_WITNESS)};
-    if (!new_member_parse(cli, call->arguments[1], &new.member)) {
+    if (!new_member_parse(cli, call->arguments[1], &new)) {
         return EXIT_USAGE;
     }
     enum exit_status exit_status = new_member_prepare(cli, &new);
@@ -144,16 +144,16 @@ static enum exit_status run_move(struct cli *cli, const struct cli_call *call)
         !new_member_check_address(cli, edit.address)) {
         return EXIT_USAGE;
     }
-    if (!new_member_has_directory(cli)) {
+    char path[CLUSTER_PATH_SIZE];
+    if (!cluster_directory_find(cli_config_path(cli), path)) {
         return change(cli, flags_of(call), &edit, 1);
     }
-    /* The server's file has its old address and certificate. */
     char error[OPTIONS_ERROR_SIZE];
     struct address_list addresses;
     if (host_list_parse(&call->arguments[2], 1, &addresses, error, sizeof error) != 0) {
         return output_usage(&cli->output, "Error: %s", error);
     }
-    struct new_member moved = {.member = addresses.at[0]};
+    struct new_member moved = {.member = addresses.at[0], .has_port = true};
     moved.member.id = edit.id;
     edit.address = moved.member.address;
     enum exit_status exit_status = new_member_prepare(cli, &moved);
@@ -462,7 +462,7 @@ static enum exit_status run_replace(struct cli *cli, const struct cli_call *call
 {
     struct new_member new = {.is_witness = has_flag(call, OPTION_WITNESS)};
     if (!commands_member_parse_id(cli, call->arguments[1], &new.leaving) ||
-        !new_member_parse(cli, call->arguments[2], &new.member)) {
+        !new_member_parse(cli, call->arguments[2], &new)) {
         return EXIT_USAGE;
     }
     if (new.leaving == new.member.id) {

@@ -4,19 +4,28 @@
 #include "base/memory.h"
 #include "config/program/clock.h"
 #include "tools/cert/pem_keys.h"
-#include "tools/setup/host_list.h"
-#include "tools/setup/instructions.h"
 #include "tools/setup/revoked_file.h"
-#include "tools/setup/server_name.h"
 #include "tools/shell/commands_member.h"
 #include "tools/shell/handlers.h"
+#include "tools/shell/machines.h"
+#include "tools/shell/shard_admin/machine_room.h"
 #include "tools/shell/trust_calls.h"
 #include "tools/shell/withdrawals.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stdlib.h>
 
 enum { POLL_NS = 100 * 1000000L, QUORUM_POLLS = 30 };
+
+/* What the operator has named. With shards, a node id can fit several machines. A revocation cannot
+ * be undone, so nothing is guessed. */
+struct server_name {
+    uint64_t id; /* 0: the name is `place` */
+    struct machine_place place;
+    bool has_shard; /* Only the ids of `shard` count. */
+    unsigned shard;
+};
 
 struct revocation {
     struct cli *cli;
@@ -24,12 +33,12 @@ struct revocation {
     struct cluster_directory directory;
     bool has_file; /* The client has a configuration file, next to which `file` is. */
     struct revoked_file file;
-    struct buf revoked;          /* the keys that the cluster has revoked */
-    struct buf keys;             /* those that this command revokes */
-    struct server_name server;   /* of `revoke server`, */
-    char host[ADDRESS_SIZE_MAX]; /* and its host once that is known */
+    struct buf revoked; /* the keys that the cluster has revoked */
+    struct buf keys;    /* those that this command revokes */
+    struct server_name server;
+    struct machines machines;    /* of shard 0, for `revoke server` */
+    char name[ADDRESS_SIZE_MAX]; /* of the machine, once that is known */
     struct certificate_pair renewed;
-    struct instructions servers; /* those with new certificates */
 };
 
 static enum exit_status refuse_directory(struct revocation *revocation)
@@ -62,6 +71,7 @@ static void revocation_done(struct revocation *revocation)
     revoked_file_done(&revocation->file);
     buf_done(&revocation->revoked);
     buf_done(&revocation->keys);
+    machines_done(&revocation->machines);
 }
 
 /* Takes the keys in a file, which may be missing. */
@@ -98,7 +108,7 @@ static enum exit_status record(struct revocation *revocation)
                : output_refusal(&revocation->cli->output, "file", "%s", revocation->file.error);
 }
 
-/* Gives a server's or the administrator's file the certificate that is now in the directory. */
+/* Gives the administrator's file the certificate that is now in the directory. */
 static enum exit_status refresh(struct revocation *revocation, const char *path)
 {
     char error[OPTIONS_ERROR_SIZE];
@@ -158,14 +168,14 @@ static void print_result(struct revocation *revocation)
         return;
     }
     (void)fprintf(output->out, "Revoked %zu %s%s%s, and closed the connections that used %s.\n",
-                  count, count == 1 ? "key" : "keys", revocation->host[0] != '\0' ? " of " : "",
-                  revocation->host, count == 1 ? "it" : "them");
+                  count, count == 1 ? "key" : "keys", revocation->name[0] != '\0' ? " of " : "",
+                  revocation->name, count == 1 ? "it" : "them");
     if (pair->key[0] != '\0') {
         (void)fprintf(output->out, "\nThe user's new certificate and key:\n\n    %s\n    %s\n",
                       pair->certificate, pair->key);
     }
-    if (revocation->servers.servers.count > 0) {
-        instructions_print_update(&revocation->servers);
+    if (revocation->machines.files.servers.count > 0) {
+        instructions_print_update(&revocation->machines.files);
     }
     if (!revocation->has_file && count > 0) {
         (void)fflush(output->out);
@@ -251,41 +261,15 @@ enum exit_status commands_revoke_predecessor(struct cli *cli, const char *user)
 
 /* ---- servers ---- */
 
-/* Servers on one host share a certificate. */
-static enum exit_status renew_host(struct revocation *revocation, const struct kvapp_peers *peers,
-                                   const char *address, bool *ret_has_member)
-{
-    struct address_list members;
-    enum exit_status exit_status = EXIT_DONE;
-    host_list_of_peers(peers, &members);
-    revocation->servers.out = revocation->cli->output.out;
-    revocation->servers.directory = &revocation->directory;
-    revocation->servers.share_machines =
-        revocation->servers.share_machines ||
-        instructions_find_shared_machine(members.at, members.count);
-    for (size_t i = 0; i < members.count && exit_status == EXIT_DONE; i++) {
-        char path[CLUSTER_FILE_SIZE];
-        struct listed_member named = members.at[i];
-        named.id = cluster_directory_find_server(&revocation->directory, &members.at[i]);
-        if (host_is_same(named.address, address) &&
-            cluster_directory_server_path(&revocation->directory, named.id, path)) {
-            *ret_has_member = true;
-            server_list_add(&revocation->servers.servers, &named);
-            exit_status = refresh(revocation, path);
-        }
-    }
-    return exit_status;
-}
-
-/* Returns the voter that can lead without the host, or 0 if the other hosts have no quorum. */
-static uint64_t find_successor(const struct kvapp_peers *peers, const char *address)
+/* Returns the voter that can lead without the member `id`, or 0 if the others have no quorum. */
+static uint64_t find_successor(const struct kvapp_peers *peers, uint64_t id)
 {
     size_t voter_count = 0;
     size_t other_count = 0;
     uint64_t successor = 0;
     for (size_t i = 0; i < peers->count; i++) {
         const struct kvapp_peer *peer = &peers->at[i];
-        const bool stays = peer->voter && peer->connected && !host_is_same(peer->address, address);
+        const bool stays = peer->voter && peer->connected && peer->id != id;
         voter_count += peer->voter;
         other_count += stays;
         if (stays && !peer->witness && successor != peers->leader) {
@@ -295,16 +279,16 @@ static uint64_t find_successor(const struct kvapp_peers *peers, const char *addr
     return 2 * other_count > voter_count ? successor : 0;
 }
 
-/* Returns whether the voters on other hosts are a quorum. If so, makes one of them the leader. A
+/* Returns whether the other voters are a quorum. If so, makes one of them the leader. A
  * new leader reports its followers as disconnected until they reply, so this waits a little. */
-static bool spare_host(struct cli *cli, struct kvapp_client *client, struct kvapp_peers peers,
-                       const char *address)
+static bool spare_member(struct cli *cli, struct kvapp_client *client, struct kvapp_peers peers,
+                         uint64_t id)
 {
     if (peers.count == 1) {
         return true;
     }
     uint64_t successor;
-    for (int polls = 0; (successor = find_successor(&peers, address)) == 0; polls++) {
+    for (int polls = 0; (successor = find_successor(&peers, id)) == 0; polls++) {
         if (polls == QUORUM_POLLS || !cli_wait_until(cli, clock_now_ns() + POLL_NS) ||
             kvapp_members(client, &peers) != 0) {
             return false;
@@ -328,7 +312,7 @@ static enum exit_status read_members(struct revocation *revocation, struct shard
 {
     struct cli *cli = revocation->cli;
     int status = kvapp_shard_count(cli->client, &shards->count);
-    revocation->directory.has_shard = shards->count > 0;
+    const bool is_sharded = shards->count > 0;
     shards->clients[0] = cli->client;
     for (uint32_t i = 0; i < shards->count && status == 0; i++) {
         status = kvapp_shard_client(cli->client, i, &shards->clients[i]);
@@ -340,98 +324,167 @@ static enum exit_status read_members(struct revocation *revocation, struct shard
     for (uint32_t i = 0; i < shards->count; i++) {
         status = kvapp_members(shards->clients[i], &shards->peers[i]);
         if (status != 0) {
-            return !revocation->directory.has_shard
-                       ? cli_show_error(cli, status)
-                       : output_refusal(
-                             &revocation->cli->output, "refused",
-                             "the members of shard %u cannot be read: %s; '%srevoke file "
-                             "CERTIFICATE' does not need them",
-                             i, kvapp_client_error(shards->clients[i]),
-                             output_program(&cli->output));
+            return !is_sharded ? cli_show_error(cli, status)
+                               : output_refusal(
+                                     &revocation->cli->output, "refused",
+                                     "the members of shard %u cannot be read: %s; '%srevoke file "
+                                     "CERTIFICATE' does not need them",
+                                     i, kvapp_client_error(shards->clients[i]),
+                                     output_program(&cli->output));
         }
     }
     return EXIT_DONE;
 }
 
-/* Finds the machine, and takes the keys in its files. */
-static enum exit_status find_host(struct revocation *revocation, const struct shard_members *shards,
-                                  const char *word, char ret_address[ADDRESS_SIZE_MAX])
+/* Adds a machine that has the name, unless it is the one that is known already. */
+static void add_meaning(struct revocation *revocation, const char *name, size_t *count,
+                        struct buf *meanings)
 {
-    const char *program = output_program(&revocation->cli->output);
-    struct named_machine machine = {0};
-    if (revocation->has_directory) {
-        server_name_find(&revocation->server, &revocation->directory, shards->peers, shards->count,
-                         &machine);
+    *count += strcmp(revocation->name, name) != 0;
+    buf_print(meanings, "%s%s", meanings->size == 0 ? "" : ", ", name);
+    text_copy(revocation->name, sizeof revocation->name, slice_of_string(name));
+}
+
+/* Placements also name the members that were removed. */
+static int find_by_id(struct revocation *revocation, const struct shard_members *shards,
+                      size_t *count, struct buf *meanings)
+{
+    const struct server_name *server = &revocation->server;
+    struct buf description = {0};
+    int status = 0;
+    for (unsigned shard = 0; shard < shards->count && status == 0; shard++) {
+        struct placement one;
+        status = machines_read(shards->clients[shard], &description);
+        for (struct reader items = reader_of(buf_slice(&description));
+             status == 0 && description_next_placement(&items, &one);) {
+            if (one.shard == shard && one.id == server->id &&
+                (!server->has_shard || shard == server->shard)) {
+                add_meaning(revocation, one.machine, count, meanings);
+                buf_print(meanings, " has node %" PRIu64 " of shard %u", one.id, shard);
+            }
+        }
     }
-    enum exit_status exit_status = EXIT_DONE;
-    if (machine.host_count > 1) {
+    buf_done(&description);
+    return status;
+}
+
+/* Sets the machine's name, and takes all its keys. */
+static enum exit_status find_machine(struct revocation *revocation,
+                                     const struct shard_members *shards, const char *word)
+{
+    struct cli *cli = revocation->cli;
+    const char *program = output_program(&cli->output);
+    const struct slice description = buf_slice(&revocation->machines.description);
+    struct machine_record record;
+    struct buf meanings = {0};
+    size_t count = 0;
+    for (struct reader items = reader_of(description);
+         revocation->server.id == 0 && description_next_machine(&items, &record);) {
+        if (machine_place_has(&revocation->server.place, record.name)) {
+            add_meaning(revocation, record.name, &count, &meanings);
+        }
+    }
+    const int status =
+        revocation->server.id == 0 ? 0 : find_by_id(revocation, shards, &count, &meanings);
+    enum exit_status exit_status = status == 0 ? EXIT_DONE : cli_show_error(cli, status);
+    if (status == 0 && count > 1) {
+        exit_status = output_refusal(&cli->output, "refused",
+                                     "%.100s is ambiguous, so nothing was revoked: %.*s. Name the "
+                                     "machine: '%srevoke server HOST:PORT'",
+                                     word, SLICE_ARGS(buf_slice(&meanings)), program);
+    } else if (status == 0 && !description_find_machine(description, revocation->name, &record)) {
         exit_status =
-            output_refusal(&revocation->cli->output, "refused",
-                           "%.100s is ambiguous, so nothing was revoked: %.*s. Name the host: "
-                           "'%srevoke server HOST'",
-                           word, SLICE_ARGS(buf_slice(&machine.meanings)), program);
-    } else if (machine.files.size == 0) {
-        exit_status =
-            output_refusal(&revocation->cli->output, "not_found",
-                           "there is no file of `kvapp init` for %s%.100s here; '%srevoke file "
+            output_refusal(&cli->output, "not_found",
+                           "the cluster describes no machine for %s%.100s; '%srevoke file "
                            "CERTIFICATE' revokes any certificate",
                            revocation->server.id != 0 ? "node " : "", word, program);
+    } else if (status == 0) {
+        (void)key_set_add(&revocation->keys, record.keys);
     }
-    for (struct reader numbers = reader_of(buf_slice(&machine.files));
-         exit_status == EXIT_DONE && numbers.left > 0;) {
-        char path[CLUSTER_FILE_SIZE];
-        (void)cluster_directory_server_path(&revocation->directory, reader_u64(&numbers), path);
-        (void)add_keys_of_file(revocation, path);
-    }
-    memcpy(ret_address, machine.address, ADDRESS_SIZE_MAX);
-    named_machine_done(&machine);
+    buf_done(&meanings);
     return exit_status;
 }
 
-static enum exit_status revoke_host(struct revocation *revocation,
-                                    const struct shard_members *shards, const char *word)
+/* Returns the shard's member on the machine, or NULL. */
+static const struct kvapp_peer *find_member(const struct revocation *revocation,
+                                            const struct shard_members *shards, unsigned shard)
+{
+    const struct kvapp_peers *peers = &shards->peers[shard];
+    const struct kvapp_peer *found = NULL;
+    struct buf description = {0};
+    struct placement one;
+    (void)machines_read(shards->clients[shard], &description);
+    for (struct reader items = reader_of(buf_slice(&description));
+         description_next_placement(&items, &one);) {
+        const struct kvapp_peer *peer = host_list_find_peer(peers, one.id);
+        if (one.shard == shard && peer != NULL && strcmp(peer->address, one.address) == 0 &&
+            strcmp(one.machine, revocation->name) == 0) {
+            found = peer;
+        }
+    }
+    buf_done(&description);
+    return found;
+}
+
+/* Only the key in the file counts for `kvapp cert --install`, so a new file needs no options. */
+static enum exit_status issue_key(struct revocation *revocation)
+{
+    static const struct option_set none;
+    struct machines *machines = &revocation->machines;
+    char path[CLUSTER_FILE_SIZE];
+    uint64_t number = cluster_directory_find_machine(&machines->directory, revocation->name);
+    const bool exists = number != 0;
+    while (!exists && cluster_directory_server_path(&machines->directory, ++number, path)) {
+    }
+    return machines_write_file(machines, revocation->name, number, exists ? NULL : &none);
+}
+
+/* A machine with members gets a new key. One without any is forgotten. */
+static enum exit_status revoke_machine(struct revocation *revocation,
+                                       const struct shard_members *shards, const char *word)
 {
     struct cli *cli = revocation->cli;
-    char address[ADDRESS_SIZE_MAX];
-    char *host = revocation->host;
-    char name[SIGNER_NAME_SIZE];
-    enum exit_status exit_status = find_host(revocation, shards, word, address);
-    if (exit_status != EXIT_DONE) {
-        return exit_status;
-    }
-    address_host(address, host);
-    signer_name_server(host, name);
-    (void)add_key_of_pair(revocation, name);
-    exit_status = record(revocation);
-    exit_status = exit_status != EXIT_DONE ? exit_status : remove_pair(revocation, name);
+    struct machines *machines = &revocation->machines;
+    enum exit_status exit_status = machines_open(machines, cli, shards->clients[0]);
+    exit_status = exit_status != EXIT_DONE ? exit_status : find_machine(revocation, shards, word);
+    exit_status = exit_status != EXIT_DONE ? exit_status : record(revocation);
+    bool has_members = false;
     bool has_quorums = true;
-    for (uint32_t i = 0; i < shards->count && exit_status == EXIT_DONE; i++) {
-        bool is_affected = false;
-        revocation->directory.shard = i;
-        exit_status = renew_host(revocation, &shards->peers[i], address, &is_affected);
-        if (exit_status == EXIT_DONE && is_affected && has_quorums) {
-            has_quorums = spare_host(cli, shards->clients[i], shards->peers[i], address);
+    for (unsigned shard = 0; shard < shards->count && exit_status == EXIT_DONE; shard++) {
+        const struct kvapp_peer *member = find_member(revocation, shards, shard);
+        has_members |= member != NULL;
+        has_quorums = has_quorums &&
+                      (member == NULL ||
+                       spare_member(cli, shards->clients[shard], shards->peers[shard], member->id));
+    }
+    if (exit_status == EXIT_DONE && has_members && machines->has_directory) {
+        exit_status = issue_key(revocation);
+    }
+    if (exit_status == EXIT_DONE && has_quorums) {
+        exit_status = tell_cluster(revocation);
+        if (exit_status == EXIT_DONE && !has_members) {
+            (void)machines_change(machines->client, "forget", slice_of_string(revocation->name));
         }
     }
     if (exit_status != EXIT_DONE || has_quorums) {
-        return exit_status != EXIT_DONE ? exit_status : tell_cluster(revocation);
+        return exit_status;
     }
-    if (!cli->output.json) {
-        instructions_print_update(&revocation->servers);
+    if (!cli->output.json && machines->files.servers.count > 0) {
+        instructions_print_update(&machines->files);
         (void)fflush(cli->output.out);
     }
     return output_refusal(
-        &revocation->cli->output, "refused",
+        &cli->output, "refused",
         "the old key is still valid, because the cluster has no quorum without %s: "
         "install the new certificate, then run '%srevoke reapply'",
-        host, output_program(&cli->output));
+        revocation->name, output_program(&cli->output));
 }
 
 static enum exit_status revoke_server(struct revocation *revocation, const char *word)
 {
     struct shard_members *shards = memory_new(1, sizeof *shards);
     enum exit_status exit_status = read_members(revocation, shards);
-    exit_status = exit_status != EXIT_DONE ? exit_status : revoke_host(revocation, shards, word);
+    exit_status = exit_status != EXIT_DONE ? exit_status : revoke_machine(revocation, shards, word);
     free(shards);
     return exit_status;
 }
@@ -489,21 +542,11 @@ static enum exit_status run(struct revocation *revocation, const struct cli_call
                                            : reapply(revocation);
 }
 
-/* `hosts` gets the address to which the name points. */
-static bool parse_server(struct cli *cli, struct slice word, struct address_list *hosts,
-                         struct server_name *name)
+static bool parse_server(struct cli *cli, struct slice word, struct server_name *name)
 {
-    char error[OPTIONS_ERROR_SIZE] = "name one server, by its id or its host";
-    if (strspn((const char *)word.data, "0123456789") == word.size) {
-        return commands_member_parse_id(cli, word, &name->id);
-    }
-    if (strchr((const char *)word.data, '=') != NULL ||
-        host_list_parse(&word, 1, hosts, error, sizeof error) != 0 || hosts->count != 1) {
-        (void)output_usage(&cli->output, "Error: %s", error);
-        return false;
-    }
-    name->host = hosts->at[0].address;
-    return true;
+    return strspn((const char *)word.data, "0123456789") == word.size
+               ? commands_member_parse_id(cli, word, &name->id)
+               : machine_place_parse(cli, word, "revoke server db2", &name->place);
 }
 
 /* Only shard 0 takes revocations, so --shard only says which server is meant. */
@@ -531,9 +574,8 @@ enum exit_status commands_revoke_run(struct cli *cli, const struct cli_call *cal
         return cli_show_usage_with(cli, call->command, call->command->details);
     }
     struct revocation revocation = {.cli = cli};
-    struct address_list hosts;
     if (slice_is_word(word, "server") &&
-        !parse_server(cli, call->arguments[1], &hosts, &revocation.server)) {
+        !parse_server(cli, call->arguments[1], &revocation.server)) {
         return EXIT_USAGE;
     }
     const enum exit_status exit_status =

@@ -1,40 +1,38 @@
 /*
- * What `member add`, `replace` and `move` do besides changing the membership. They give the server
- * the options of the running members: in a file if the client uses the directory of `kvapp init`,
- * and otherwise in a suggested command.
+ * What `member add`, `replace` and `move` do besides changing the membership. They choose the id,
+ * the port and the machine. If the cluster does not describe its machines, they suggest a command
+ * that starts the server with the options of the running members.
  */
 #ifndef TOOLS_SHELL_NEW_MEMBER_H
 #define TOOLS_SHELL_NEW_MEMBER_H
 
-#include "tools/setup/cluster_directory.h"
-#include "tools/shell/commands.h"
+#include "tools/shell/machines.h"
 
-/* The caller sets the first four fields, and leaves the others zero. If it has found the member of
+/* The caller sets the first five fields, and leaves the others zero. If it has found the member of
  * an earlier run, it also sets `has_chosen_id` and `is_added`. */
 struct new_member {
     struct listed_member member; /* An id of 0 asks for an unused one. */
     uint64_t leaving;            /* the member that it replaces, or 0 */
     bool is_witness;             /* The successor of a witness becomes one in any case. */
-    bool needs_section;          /* Without the directory, print a section for a machine's file. */
+    bool has_port;               /* The user has named it. */
+    bool needs_section;          /* Advice takes the form of a section for a machine's file. */
     struct kvapp_peers peers;    /* before the change */
     bool has_chosen_id;
     bool is_added; /* A member with this id and address exists: this is a rerun. */
-    bool has_directory;
     bool is_advised;
-    struct cluster_directory directory;
+    bool is_sharded;
+    struct machines machines;
+    struct placement placement;
     struct option_set options;
     struct buf notes;
 };
-
-/* Whether the client's configuration file is in a directory of `kvapp init` with the CA's key. */
-bool new_member_has_directory(const struct cli *cli);
 
 /* Refuses leading zeros: a new address stays in the log, so it must be the one that the user means.
  * Like new_member_parse, it returns false after printing an error. */
 bool new_member_check_address(struct cli *cli, const char *address);
 
 /* Parses "4=host:port". Without "4=", the port is optional and the id is 0. */
-bool new_member_parse(struct cli *cli, struct slice word, struct listed_member *ret_member);
+bool new_member_parse(struct cli *cli, struct slice word, struct new_member *new);
 
 /* Only the leader knows which members are dead, so `needs_leader` waits for an election. */
 int new_member_get_members(struct cli *cli, bool needs_leader, struct kvapp_peers *ret_peers);
@@ -43,7 +41,7 @@ int new_member_get_members(struct cli *cli, bool needs_leader, struct kvapp_peer
  * new_member_done even after a failure. */
 enum exit_status new_member_prepare(struct cli *cli, struct new_member *new);
 
-/* After the change, writes the member's file and prints how to start it, unless it is connected.
+/* After the change, places the member, and prints how to start it if that is necessary.
  * Only the first call has an effect. */
 enum exit_status new_member_advise(struct cli *cli, struct new_member *new);
 

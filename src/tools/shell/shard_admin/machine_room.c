@@ -30,8 +30,7 @@ bool machine_place_parse(struct cli *cli, struct slice word, const char *example
     return new_member_check_address(cli, ret_place->address);
 }
 
-bool machine_room_find_port(const struct shard_directory *shards,
-                            const struct cluster_directory *files, uint32_t offset,
+bool machine_room_find_port(const struct shard_directory *shards, uint32_t offset,
                             char address[ADDRESS_SIZE_MAX])
 {
     struct server_list *taken = memory_new(1, sizeof *taken);
@@ -43,33 +42,9 @@ bool machine_room_find_port(const struct shard_directory *shards,
             }
         }
     }
-    if (files != NULL) {
-        machine_files_list(files, address, taken);
-    }
     const bool is_found = server_list_find_free_port(taken, offset, address);
     free(taken);
     return is_found;
-}
-
-uint64_t machine_find_plain_file(struct cluster_directory *files, const struct shard_row *first,
-                                 const struct machine_place *place)
-{
-    const unsigned shard = files->shard;
-    uint64_t found = 0;
-    files->shard = 0;
-    for (size_t i = 0; i < first->member_count; i++) {
-        struct listed_member member = {.id = first->members[i].id};
-        memcpy(member.address, first->members[i].address, ADDRESS_SIZE_MAX);
-        const uint64_t number = cluster_directory_find_server(files, &member);
-        struct config_file *file = cluster_directory_read_server(files, number);
-        if (file != NULL && !config_file_has_sections(file) &&
-            machine_place_has(place, member.address)) {
-            found = number;
-        }
-        config_file_free(file);
-    }
-    files->shard = shard;
-    return found;
 }
 
 /* ---- memory and disk space ---- */

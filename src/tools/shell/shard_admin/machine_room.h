@@ -2,28 +2,17 @@
 #ifndef TOOLS_SHELL_SHARD_ADMIN_MACHINE_ROOM_H
 #define TOOLS_SHELL_SHARD_ADMIN_MACHINE_ROOM_H
 
-#include "tools/setup/machine_files.h"
+#include "tools/setup/host_list.h"
 #include "tools/shell/commands.h"
 
 /* Parses a host with an optional port. Returns false after printing an error with the `example`. */
 bool machine_place_parse(struct cli *cli, struct slice word, const char *example,
                          struct machine_place *ret_place);
 
-/* Raises the port of `address` until it is free of all members in the shards' directory, and of all
- * sections in `files`, which may be NULL. Returns false if there is no such port. */
-bool machine_room_find_port(const struct shard_directory *shards,
-                            const struct cluster_directory *files, uint32_t offset,
+/* Raises the port of `address` until it is free of all members in the shards' directory. Returns
+ * false if there is no such port. */
+bool machine_room_find_port(const struct shard_directory *shards, uint32_t offset,
                             char address[ADDRESS_SIZE_MAX]);
-
-/* The servers of a cluster that has become shard 0 keep their files without sections, so other
- * shards on their machines need a second service. Returns the number of such a server's file, or 0
- * if there is none at the place. `first` is the row of shard 0. */
-uint64_t machine_find_plain_file(struct cluster_directory *files, const struct shard_row *first,
-                                 const struct machine_place *place);
-
-#define MACHINE_SECOND_SERVICE_NOTE                                                                \
-    "Note: that machine's server of shard 0 keeps its own file. Run this file as a second "        \
-    "service, and give each service its own memory limit\n"
 
 /* What a new member of a shard needs, in bytes. */
 struct member_needs {

@@ -1,13 +1,11 @@
 /*
  * The command `shard move SHARD FROM TO`, which moves a shard's member to another machine.
  *
- * A move is a `member replace` that finds its members by their hosts, and also edits the old
- * machine's file:
+ * A move is a `member replace` that finds its members by their hosts:
  *
- *     check ─► add a learner ─► write TO's file ─► wait ─► swap the voters ─► edit FROM's file
+ *     check ─► add a learner, and place it ─► wait ─► swap the voters
  *
  * The membership tells how far an earlier run has come. A permanent learner on TO is the successor.
- * If FROM has no member but TO has one, only the files may be left to do.
  */
 #include "tools/shell/shard_admin/commands_shard.h"
 
@@ -16,8 +14,6 @@
 #include "client/shards.h"
 #include "config/program/clock.h"
 #include "tools/setup/host_list.h"
-#include "tools/setup/instructions.h"
-#include "tools/setup/machine_files.h"
 #include "tools/shell/commands_member.h"
 #include "tools/shell/new_member.h"
 #include "tools/shell/shard_admin/machine_room.h"
@@ -39,10 +35,6 @@ struct move {
     struct kvapp_peers peers;           /* before the move */
     const struct kvapp_peer *old;       /* NULL: it has left */
     const struct kvapp_peer *successor; /* NULL: it has not joined */
-    bool has_files;
-    struct cluster_directory files;
-    struct machine_section section; /* of the old member; its `number` is 0 if there is none */
-    bool has_plain_file;            /* `section` stands for a whole file without sections. */
     struct new_member new;
 };
 
@@ -117,10 +109,8 @@ static enum exit_status choose_address(struct cli *cli, struct move *move)
 {
     char *address = move->new.member.address;
     memcpy(address, move->to.address, ADDRESS_SIZE_MAX);
-    /* A port that the user names may be that of a section which is about to be replaced. */
     const bool is_found = machine_room_find_port(
-        move->shards, move->has_files && !move->to.has_port ? &move->files : NULL,
-        move->shards->rows[move->shard].client_port_offset, address);
+        move->shards, move->shards->rows[move->shard].client_port_offset, address);
     return is_found && (!move->to.has_port || strcmp(address, move->to.address) == 0)
                ? EXIT_DONE
                : output_refuse(
@@ -167,15 +157,13 @@ static enum exit_status check_room(struct cli *cli, const struct move *move)
 
 /* ---- the membership ---- */
 
-/* The old member's section knows its options even if it is dead or gone. */
 static enum exit_status prepare(struct cli *cli, struct move *move)
 {
     struct new_member *new = &move->new;
     const struct kvapp_peer *old = move->old;
-    const bool is_running = old != NULL && old->connected;
     new->leaving = old == NULL ? 0 : old->id;
-    new->is_witness = (old != NULL && old->witness) || (!is_running && move->section.is_witness);
-    new->needs_section = true;
+    new->is_witness = old != NULL && old->witness;
+    new->has_port = new->needs_section = true;
     enum exit_status exit_status = EXIT_DONE;
     if (move->successor != NULL) {
         new->member.id = move->successor->id;
@@ -185,11 +173,7 @@ static enum exit_status prepare(struct cli *cli, struct move *move)
         exit_status = choose_address(cli, move);
         exit_status = exit_status == EXIT_DONE ? check_room(cli, move) : exit_status;
     }
-    exit_status = exit_status == EXIT_DONE ? new_member_prepare(cli, new) : exit_status;
-    if (exit_status == EXIT_DONE && move->section.number != 0) {
-        machine_files_inherit(&move->files, &move->section, new->member.address, &new->options);
-    }
-    return exit_status;
+    return exit_status == EXIT_DONE ? new_member_prepare(cli, new) : exit_status;
 }
 
 /* A dead member leaves immediately, and the leader promotes its successor later. */
@@ -276,9 +260,6 @@ static void print_plan(const struct cli *cli, const struct move *move)
 /* Whether the old machine still has a server. The directory may not know of this move yet. */
 static bool stays_in_use(const struct move *move)
 {
-    if (move->section.number != 0 && !move->section.is_last) {
-        return true;
-    }
     for (size_t shard = 0; shard < move->shards->count; shard++) {
         const struct shard_row *row = &move->shards->rows[shard];
         for (size_t i = 0; i < row->member_count && shard != move->shard; i++) {
@@ -290,148 +271,43 @@ static bool stays_in_use(const struct move *move)
     return false;
 }
 
-/* The data directory of a server from before the first split may contain those of other shards. */
-static void print_deletion(FILE *out, const struct move *move)
+static void print_cleanup(const struct cli *cli, const struct move *move)
 {
-    const char *data_dir = move->section.data_dir;
-    const bool may_be_plain = move->section.number == 0 && move->shard == 0 &&
-                              move->shards->origin == move->shards->rows[0].cluster_id;
-    if (move->has_plain_file) {
-        (void)fprintf(out,
-                      "Then delete its data directory on %s, except any subdirectory shard-N.\n",
-                      move->from.name);
-    } else if (data_dir[0] != '\0') {
-        (void)fprintf(out, "Then delete %s on %s.\n", data_dir, move->from.name);
-    } else {
-        (void)fprintf(out, "Then delete shard-%u in the data directory on %s.\n", move->shard,
-                      move->from.name);
-    }
-    if (may_be_plain) {
-        (void)fputs(
-            "A server from before the first split has no section. Disable its service instead, "
-            "and\ndelete its data directory, except any subdirectory shard-N.\n",
-            out);
-    }
-}
-
-static void print_cleanup(const struct cli *cli, const struct move *move, const char *path)
-{
-    const struct machine_section *section = &move->section;
     FILE *out = cli->output.out;
+    char host[ADDRESS_SIZE_MAX];
+    address_host(move->from.address, host);
     (void)fprintf(out, "\nThe member of shard %u has moved to %s.\n", move->shard,
                   move->new.member.address);
-    if (section->is_last) {
-        (void)fprintf(
-            out, "Stop and disable the kvapp service that uses server-%" PRIu64 ".conf on %s.\n",
-            section->number, move->from.name);
+    if (!move->new.machines.is_described) {
+        (void)fprintf(out, "On %s, delete its section or its service, and then its data.\n", host);
     } else if (!stays_in_use(move)) {
-        (void)fprintf(out, "Stop and disable the kvapp service on %s, which has no other member.\n",
-                      move->from.name);
-    } else if (section->number == 0) {
         (void)fprintf(out,
-                      "On %s, delete the section [shard %u] from the file, and reload kvapp.\n",
-                      move->from.name, move->shard);
-    } else {
-        struct instructions instructions = {
-            .out = out,
-            .directory = &move->files,
-            .has_shards = true,
-            .servers = {.count = 1, .at = {{.id = section->number}}}};
-        memcpy(instructions.servers.at[0].address, section->address, ADDRESS_SIZE_MAX);
-        (void)fprintf(out, "Deleted its section from %s, the file of %s.\n", path, move->from.name);
-        instructions_print_reload(&instructions);
-        (void)fputc('\n', out);
-    }
-    print_deletion(out, move);
-    if (section->is_last) {
-        char host[ADDRESS_SIZE_MAX];
-        address_host(move->from.address, host);
-        (void)fprintf(out, "To revoke its certificate, run '%srevoke server %s'.\n",
-                      output_program(&cli->output), host);
-    }
-    if (!move->new.is_witness) {
-        (void)fputs("A machine divides its memory among its shards when kvapp starts, so restart "
-                    "those that\nwere only reloaded, one at a time.\n",
-                    out);
+                      "%s has no other member. To retire it, run '%srevoke server %s', and stop "
+                      "kvapp there.\n",
+                      host, output_program(&cli->output), host);
     }
 }
 
-static void print_json(struct cli *cli, const struct move *move, const char *path)
+static void print_json(struct cli *cli, const struct move *move)
 {
     const struct new_member *new = &move->new;
-    json_t *from = json_pack(
-        "{s:o, s:o, s:o, s:b}", "host", output_json_text(move->from.name), "id",
-        move->old == NULL ? json_null() : json_integer((json_int_t)move->old->id), "file",
-        path[0] == '\0' ? json_null() : output_json_text(path), "stays_in_use", stays_in_use(move));
-    struct machine_place place = {.has_port = true};
-    struct machine_section section;
-    char new_path[CLUSTER_FILE_SIZE];
-    memcpy(place.address, new->member.address, ADDRESS_SIZE_MAX);
-    const bool has_file = move->has_files && machine_files_find(&move->files, &place, &section) &&
-                          cluster_directory_server_path(&move->files, section.number, new_path);
+    const struct server_list *files = &new->machines.files.servers;
+    char path[CLUSTER_FILE_SIZE];
+    const bool has_file = files->count > 0 && cluster_directory_server_path(
+                                                  &new->machines.directory, files->at[0].id, path);
+    json_t *from =
+        json_pack("{s:o, s:o, s:n, s:b}", "host", output_json_text(move->from.name), "id",
+                  move->old == NULL ? json_null() : json_integer((json_int_t)move->old->id), "file",
+                  "stays_in_use", stays_in_use(move));
     json_t *to = json_pack("{s:o, s:I, s:o}", "address", output_json_text(new->member.address),
                            "id", (json_int_t)new->member.id, "file",
-                           has_file ? output_json_text(new_path) : json_null());
+                           has_file ? output_json_text(path) : json_null());
     output_json(&cli->output,
                 json_pack("{s:b, s:i, s:b, s:o, s:o}", "ok", true, "shard", (int)move->shard,
                           "dry_run", move->is_dry_run, "from", from, "to", to));
 }
 
 /* ---- the command ---- */
-
-static enum exit_status finish(struct cli *cli, struct move *move)
-{
-    char path[CLUSTER_FILE_SIZE] = "";
-    if (move->section.number != 0) {
-        (void)cluster_directory_server_path(&move->files, move->section.number, path);
-        if (!move->is_dry_run && !move->has_plain_file &&
-            machine_files_remove(&move->files, &move->section) != 0) {
-            return output_refuse(
-                &cli->output, "%s. The member has moved; fix this, and run the same command again",
-                cluster_directory_error(&move->files));
-        }
-    }
-    if (cli->output.json) {
-        print_json(cli, move, path);
-    } else if (!move->is_dry_run &&
-               (move->old != NULL || move->section.number != 0 || !move->successor->voter)) {
-        print_cleanup(cli, move, path);
-    }
-    return EXIT_DONE;
-}
-
-static enum exit_status open_files(struct cli *cli, struct move *move)
-{
-    char path[CLUSTER_PATH_SIZE];
-    move->has_files = cluster_directory_find(cli_config_path(cli), path);
-    if (!move->has_files) {
-        return EXIT_DONE;
-    }
-    if (cluster_directory_init(&move->files, path, 0, NULL) != 0) {
-        return output_refusal(&cli->output, "file", "%s", cluster_directory_error(&move->files));
-    }
-    move->files.has_shard = true;
-    move->files.shard = move->shard;
-    struct machine_place place = move->from;
-    if (move->old != NULL) {
-        place.has_port = true;
-        text_copy(place.address, sizeof place.address, slice_of_string(move->old->address));
-    }
-    if (!machine_files_find(&move->files, &place, &move->section) && move->shard == 0) {
-        move->section.number = machine_find_plain_file(&move->files, move->shards->rows, &place);
-        move->section.is_last = move->has_plain_file = move->section.number != 0;
-    }
-    return EXIT_DONE;
-}
-
-static void note_second_service(struct move *move)
-{
-    struct machine_place host = move->to;
-    host.has_port = false;
-    if (move->has_files && machine_find_plain_file(&move->files, move->shards->rows, &host) != 0) {
-        buf_print(&move->new.notes, MACHINE_SECOND_SERVICE_NOTE);
-    }
-}
 
 static enum exit_status run_steps(struct cli *cli, struct move *move)
 {
@@ -446,17 +322,21 @@ static enum exit_status run_steps(struct cli *cli, struct move *move)
         return cli_show_error(cli, status != 0 ? status : KV_ERR_REFUSED);
     }
     enum exit_status exit_status = find_members(cli, move);
-    exit_status = exit_status == EXIT_DONE ? open_files(cli, move) : exit_status;
     exit_status = exit_status == EXIT_DONE ? prepare(cli, move) : exit_status;
     if (exit_status == EXIT_DONE && !cli->output.json) {
         print_plan(cli, move);
     }
     if (!move->is_dry_run) {
-        note_second_service(move);
         exit_status = exit_status == EXIT_DONE ? replace(cli, move) : exit_status;
         exit_status = exit_status == EXIT_DONE ? await_successor(cli, move) : exit_status;
     }
-    return exit_status == EXIT_DONE ? finish(cli, move) : exit_status;
+    if (exit_status == EXIT_DONE && cli->output.json) {
+        print_json(cli, move);
+    } else if (exit_status == EXIT_DONE && !move->is_dry_run &&
+               (move->old != NULL || !move->successor->voter)) {
+        print_cleanup(cli, move);
+    }
+    return exit_status;
 }
 
 /* cli->client is the shard's. */
@@ -473,7 +353,6 @@ static enum exit_status run_in_shard(struct cli *cli, const struct cli_call *cal
             ? run_steps(cli, move)
             : EXIT_USAGE;
     new_member_done(&move->new);
-    cluster_directory_done(&move->files);
     free(move->shards);
     free(move);
     return exit_status;

@@ -4,8 +4,7 @@
 #define TOOLS_SHELL_SPLIT_JOB_JOB_H
 
 #include "store/encoding/shard_split.h"
-#include "tools/setup/machine_files.h"
-#include "tools/shell/commands.h"
+#include "tools/shell/machines.h"
 
 struct split_job {
     struct cli *cli;
@@ -21,15 +20,15 @@ struct split_job {
     size_t count;
     struct kvapp_client *clients[SHARDS_MAX];
     struct shard_report reports[SHARDS_MAX];
-    bool has_files; /* The client uses the directory of `kvapp init`. */
-    struct cluster_directory files;
 
     /* The split, once it is planned or found. */
     struct split_plan plan;
     unsigned parent;
     unsigned child;
     struct shard_row row;
-    json_t *result; /* for --json */
+    struct machines machines;
+    struct placement placements[MEMBERS_MAX]; /* in the order of the row */
+    json_t *result;                           /* for --json */
 };
 
 static inline bool split_has_flag(const struct split_job *job, enum option_id id)
@@ -58,15 +57,15 @@ enum exit_status split_preview(struct split_job *job);
 /* Asks at a terminal, and otherwise requires --yes. */
 enum exit_status split_confirm(const struct split_job *job);
 
-/* ---- files.c ---- */
+/* ---- new_servers.c ---- */
 
-/* Sets `has_files` and `files`. */
-enum exit_status split_files_open(struct split_job *job);
+/* Chooses the machines of the new servers, once. */
+enum exit_status split_choose_machines(struct split_job *job);
 
-/* Writes the files of the new servers that are not running, and prints how to start them. */
-enum exit_status split_files_write(struct split_job *job, const bool is_running[MEMBERS_MAX]);
+/* Places the new servers that are not running, and prints how to start those that need it. */
+enum exit_status split_place_servers(struct split_job *job, const bool is_running[MEMBERS_MAX]);
 
-/* After a cancellation, deletes the new servers' sections, and prints what to stop and wipe. */
-enum exit_status split_files_remove(struct split_job *job);
+/* After a cancellation, says what becomes of the new servers. */
+enum exit_status split_dismiss_servers(struct split_job *job);
 
 #endif

@@ -121,9 +121,7 @@ static enum exit_status choose_ports(struct split_job *job, struct shard_directo
             continue;
         }
         memcpy(member->address, host->address, ADDRESS_SIZE_MAX);
-        const struct cluster_directory *files =
-            job->has_files && !host->has_port ? &job->files : NULL;
-        if (!machine_room_find_port(taken, files, offset, member->address) ||
+        if (!machine_room_find_port(taken, offset, member->address) ||
             (host->has_port && strcmp(member->address, host->address) != 0)) {
             return split_refuse(
                 job, "%s would share a port with another server; omit the port to get a free one",

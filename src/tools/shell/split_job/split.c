@@ -1,10 +1,10 @@
 /*
  * The commands `shard split` and `shard cancel`. The parent's leader drives a split
- * (shards/split/README.md), so the command only begins it, writes files, and watches:
+ * (shards/split/README.md), so the command only begins it, places the new servers, and watches:
  *
- *     plan ─► preview ─► checks ─► confirmation ─► PREPARE, SPLIT ─► files ─► progress
+ *     plan ─► preview ─► checks ─► confirmation ─► PREPARE, SPLIT ─► placements ─► progress
  *
- * If it finds its split under way, it continues with the files.
+ * If it finds its split under way, it continues with the placements.
  */
 #include "tools/shell/shard_admin/commands_shard.h"
 
@@ -83,12 +83,12 @@ static enum exit_status find_split(struct split_job *job, bool *ret_is_found)
         } else if (report->phase != SPLIT_NONE) {
             take_split(job, shard, report->child, &report->child_row);
             *ret_is_found = true;
-            return split_files_open(job);
+            return EXIT_DONE;
         }
     }
     /* Later requests have replaced the error's text. */
     status = failed == SHARDS_MAX ? 0 : ask_leader(job, failed);
-    return status == 0 ? split_files_open(job) : fail_at(job, failed, status);
+    return status == 0 ? EXIT_DONE : fail_at(job, failed, status);
 }
 
 static int send_step(const struct split_job *job, size_t shard, const char *step,
@@ -263,7 +263,7 @@ static enum exit_status attend(struct split_job *job)
     /* Until the new servers run, the split stays in this phase. */
     if (report->phase == SPLIT_COPYING) {
         split_progress_ask(job->clients[job->parent], report, progress);
-        exit_status = split_files_write(job, progress->is_reachable);
+        exit_status = split_place_servers(job, progress->is_reachable);
     }
     free(progress);
     if (exit_status != EXIT_DONE) {
@@ -287,6 +287,7 @@ static enum exit_status begin(struct split_job *job)
     enum exit_status exit_status = check_assembled(job);
     exit_status = exit_status != EXIT_DONE ? exit_status : split_make_plan(job);
     exit_status = exit_status != EXIT_DONE ? exit_status : split_preview(job);
+    exit_status = exit_status != EXIT_DONE ? exit_status : split_choose_machines(job);
     if (exit_status == EXIT_DONE && split_has_flag(job, OPTION_DRY_RUN)) {
         return show_result(job, "planned");
     }
@@ -382,7 +383,7 @@ static enum exit_status cancel(struct split_job *job)
                       job->count == 1 ? "the cluster has no shards again"
                                       : "the shard keeps all its slots");
     }
-    exit_status = split_files_remove(job);
+    exit_status = split_dismiss_servers(job);
     return exit_status != EXIT_DONE ? exit_status : show_result(job, "cancelled");
 }
 
@@ -400,7 +401,7 @@ static void job_free(struct split_job *job)
     for (size_t shard = 0; shard < SHARDS_MAX; shard++) {
         free(job->reports[shard].directory);
     }
-    cluster_directory_done(&job->files);
+    machines_done(&job->machines);
     json_decref(job->result);
     free(job);
 }

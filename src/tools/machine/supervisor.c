@@ -1,4 +1,20 @@
-#include "server/process/supervisor.h"
+/*
+ * The subcommand `kvapp server`. For a machine, it runs one server process for each member, and the
+ * agent that learns of changes:
+ *
+ *     systemd ◄── sd_notify ── supervisor ◄── the same messages ── a process for each member
+ *                                  ▲
+ *                                  └── "the saved state has changed" ── the agent
+ *
+ * The supervisor treats its servers as the packaged unit treats a single one. It restarts a server
+ * after a crash or a watchdog timeout, but not after an exit status, which needs an operator.
+ * Neither affects the other servers. SIGHUP reloads the file in all servers, and starts those that
+ * are not running. The supervisor exits when all its servers have failed, and none outlives it.
+ *
+ * It has no threads, so a server can be a fork of it. Thus all servers run the same version, even
+ * after an upgrade has replaced the binary.
+ */
+#include "tools/subcommands.h"
 
 #include "base/amounts.h"
 #include "base/fixed_text.h"
@@ -9,12 +25,15 @@
 #include "server/option_checks/server_check.h"
 #include "server/option_checks/shard_check.h"
 #include "server/process/config_reload.h"
-#include "server/process/service_manager.h"
+#include "server/process/server.h"
+#include "tools/machine/machine.h"
 
 #include <errno.h>
+#include <libgen.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
@@ -27,7 +46,7 @@ enum {
     ABORT_US = 10 * 1000 * 1000, /* for a hung server to react to SIGABRT */
     STATUS_SIZE = 200,
     MESSAGE_SIZE = 1024,
-    EXIT_FAILED = 1,
+    AGENT = SHARDS_MAX, /* its place among the children */
 };
 
 struct child {
@@ -40,6 +59,8 @@ struct child {
     bool has_reported;   /* It handles signals. */
     bool needs_reload;   /* Send SIGHUP once it has reported. */
     bool is_reloading;   /* Its verdict is missing. */
+    bool is_replaced;    /* It was told to stop, because its member has changed. */
+    uint64_t generation; /* of that member */
     int exit_status;
     char status[STATUS_SIZE]; /* empty: the shard has no server here */
 };
@@ -47,13 +68,13 @@ struct child {
 struct supervisor {
     const struct options *started;
     struct options options; /* with the newest valid file; borrows the rest from `started` */
-    struct log_style *style;
-    supervised_fn serve;
+    struct machine *machine;
+    struct io_share *shares; /* one for each shard, in memory that the servers can read */
     pid_t process;
     int signals;
     sigset_t old_mask;
     struct service_watchdog watchdog;
-    struct child children[SHARDS_MAX];
+    struct child children[SHARDS_MAX + 1];
     bool is_ready;
     bool is_stopping;
     bool is_reloading;
@@ -64,26 +85,6 @@ struct supervisor {
 static uint64_t now_us(void)
 {
     return clock_now_ns() / 1000;
-}
-
-/* Drops the line if nobody reads the log, because waiting would delay restarts. */
-__attribute__((format(printf, 4, 5))) static void say(const struct supervisor *supervisor,
-                                                      unsigned shard, enum kvapp_log_level level,
-                                                      const char *format, ...)
-{
-    struct pollfd log = {.fd = STDERR_FILENO, .events = POLLOUT};
-    if (level > options_number(&supervisor->options, OPTION_LOG_LEVEL) || poll(&log, 1, 0) != 1) {
-        return;
-    }
-    char line[SERVER_MISTAKE_SIZE + 100];
-    va_list arguments;
-    va_start(arguments, format);
-    (void)vsnprintf(line, sizeof line, format, arguments);
-    va_end(arguments);
-    struct log_style style = *supervisor->style;
-    style.has_shard = shard < SHARDS_MAX;
-    style.shard = shard;
-    log_line(&style, level, line);
 }
 
 /* ---- the file ---- */
@@ -122,12 +123,12 @@ static bool read_file(struct supervisor *supervisor)
         config_file_read_again(supervisor->options.file, keep_mistake, supervisor, &next.file) == 0;
     if (is_valid) {
         options_use_file(&next, next.file);
-        is_valid = shard_check_all(&next, supervisor->mistake, sizeof supervisor->mistake);
+        is_valid = supervisor->machine->is_enrolled ||
+                   shard_check_all(&next, supervisor->mistake, sizeof supervisor->mistake);
     }
     free_file(supervisor, is_valid ? supervisor->options.file : next.file);
     if (is_valid) {
         supervisor->options = next;
-        supervisor->style->json = options_number(&next, OPTION_LOG_FORMAT) != 0;
     }
     return is_valid;
 }
@@ -136,51 +137,78 @@ static bool read_file(struct supervisor *supervisor)
  * The data members get equal parts of the memory. A witness gets only what it uses when idle. Its
  * buffers come from the reserves of the others, which also watch the limit that all of them share.
  */
-static struct io_share share_of(const struct options *options, unsigned own)
+static struct io_share share_of(const struct machine *machine, unsigned own)
 {
-    const struct config_file *file = options->file;
+    const struct config_file *file = machine->file;
     struct io_share share = {0};
-    bool is_witness = false;
-    for (unsigned shard = 0; (shard = config_file_next_shard(file, shard)) < SHARDS_MAX; shard++) {
-        const bool is_one = options->values[OPTION_WITNESS].source > OPTION_FROM_FILE
-                                ? options_number(options, OPTION_WITNESS) != 0
-                                : config_file_setting(file, shard, OPTION_WITNESS)->number != 0;
-        share.memory_parts += !is_one;
-        share.memory_set_aside += is_one ? MEMORY_OVERHEAD : 0;
-        share.disk_parts += !config_file_has_own_data_dir(file, shard);
-        is_witness = shard == own ? is_one : is_witness;
+    bool has_own_disk[SHARDS_MAX];
+    for (unsigned shard = 0; shard < SHARDS_MAX; shard++) {
+        has_own_disk[shard] =
+            file->sections[shard] != NULL && config_file_has_own_data_dir(file, shard);
+        if (machine_runs(machine, shard)) {
+            const bool is_witness = machine->members[shard].placement.is_witness;
+            share.memory_parts += !is_witness;
+            share.memory_set_aside += is_witness ? MEMORY_OVERHEAD : 0;
+            share.disk_parts += !has_own_disk[shard];
+        }
     }
-    share.memory_parts = is_witness ? 0 : share.memory_parts;
-    share.disk_parts = config_file_has_own_data_dir(file, own) ? 1 : share.disk_parts;
+    share.memory_parts = machine->members[own].placement.is_witness ? 0 : share.memory_parts;
+    share.disk_parts = has_own_disk[own] ? 1 : share.disk_parts;
     return share;
+}
+
+/* Reads the saved state. A machine that can no longer be enrolled keeps its members. */
+static void load_machine(struct supervisor *supervisor)
+{
+    struct machine *next = machine_load(&supervisor->options);
+    if (next != NULL && next->is_enrolled == supervisor->machine->is_enrolled) {
+        machine_free(supervisor->machine);
+        supervisor->machine = next;
+    } else {
+        machine_free(next);
+    }
+    for (unsigned shard = 0; shard < SHARDS_MAX; shard++) {
+        supervisor->shares[shard] = share_of(supervisor->machine, shard);
+    }
 }
 
 /* ---- starting a server ---- */
 
-[[noreturn]] static void become_server(const struct supervisor *supervisor, unsigned shard,
-                                       int socket)
+static int serve(const struct machine *machine, unsigned shard, struct supervision supervision)
 {
-    char name[32];
-    (void)snprintf(name, sizeof name, "kvapp-shard-%u", shard);
+    struct options options;
+    machine_member_options(machine, shard, &options);
+    supervision.has_own_authority = machine_has_embedded_certificate(machine);
+    const int exit_status = server_main(&options, &supervision);
+    options_done(&options);
+    return exit_status;
+}
+
+[[noreturn]] static void become_child(const struct supervisor *supervisor, unsigned shard,
+                                      int socket)
+{
+    struct machine *machine = supervisor->machine;
+    char name[32] = "kvapp-agent";
+    if (shard != AGENT) {
+        (void)snprintf(name, sizeof name, "kvapp-shard-%u", shard);
+    }
     (void)prctl(PR_SET_NAME, name);
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
     if (getppid() != supervisor->process) {
-        _exit(EXIT_FAILED);
+        _exit(SERVER_FAILED);
     }
     (void)close(supervisor->signals);
-    for (size_t i = 0; i < SHARDS_MAX; i++) {
+    for (size_t i = 0; i <= AGENT; i++) {
         if (supervisor->children[i].process != 0 && supervisor->children[i].socket >= 0) {
             (void)close(supervisor->children[i].socket);
         }
     }
     (void)sigprocmask(SIG_SETMASK, &supervisor->old_mask, NULL);
-    struct options options;
-    options_of_shard(&supervisor->options, shard, &options);
-    const struct supervision supervision = {.socket = socket,
-                                            .share = share_of(&supervisor->options, shard)};
-    const int exit_status = supervisor->serve(&options, &supervision);
-    options_done(&options);
-    exit(exit_status);
+    if (shard == AGENT) {
+        _exit(agent_run(machine, socket));
+    }
+    const struct supervision supervision = {.socket = socket, .share = &supervisor->shares[shard]};
+    exit(serve(machine, shard, supervision));
 }
 
 static void start(struct supervisor *supervisor, unsigned shard)
@@ -192,32 +220,66 @@ static void start(struct supervisor *supervisor, unsigned shard)
     const int error = errno;
     if (process == 0) {
         (void)close(sockets[0]);
-        become_server(supervisor, shard, sockets[1]);
+        become_child(supervisor, shard, sockets[1]);
     }
     (void)close(sockets[1]);
-    *child = (struct child){.is_starting = child->is_starting, .status = "starting"};
+    *child = (struct child){
+        .is_starting = child->is_starting,
+        .generation = shard == AGENT ? 0 : supervisor->machine->members[shard].generation,
+        .status = "starting",
+    };
     if (process < 0) {
         (void)close(sockets[0]);
-        say(supervisor, shard, KVAPP_LOG_ERROR, "cannot start a process: %s", strerror(error));
+        machine_log(supervisor->machine, shard, KVAPP_LOG_ERROR, "cannot start a process: %s",
+                    strerror(error));
         child->restart_us = now_us() + RESTART_US;
         return;
     }
     child->process = process;
     child->socket = sockets[0];
-    say(supervisor, shard, KVAPP_LOG_INFO, "started process %d", (int)process);
+    if (shard != AGENT) {
+        machine_log(supervisor->machine, shard, KVAPP_LOG_INFO, "started process %d", (int)process);
+    }
 }
 
-/* Reads the file again, because the server may have saved options in it. */
-static void restart(struct supervisor *supervisor, unsigned shard)
+/* Reads the file again, because a server may have saved options in it. */
+static void refresh(struct supervisor *supervisor)
 {
     if (!read_file(supervisor)) {
-        say(supervisor, shard, KVAPP_LOG_WARN, "%s; restarting with the previous configuration",
-            supervisor->mistake);
+        machine_log(supervisor->machine, SHARDS_MAX, KVAPP_LOG_WARN,
+                    "%s; starting servers with the previous configuration", supervisor->mistake);
     }
-    if (supervisor->options.file->sections[shard] != NULL) {
+    load_machine(supervisor);
+}
+
+static void restart(struct supervisor *supervisor, unsigned shard)
+{
+    refresh(supervisor);
+    if (shard == AGENT || machine_runs(supervisor->machine, shard)) {
         start(supervisor, shard);
     } else {
         supervisor->children[shard] = (struct child){0};
+    }
+}
+
+/* Starts and stops servers until they are the machine's members. */
+static void follow_members(struct supervisor *supervisor)
+{
+    for (unsigned shard = 0; shard < SHARDS_MAX && !supervisor->is_stopping; shard++) {
+        struct child *child = &supervisor->children[shard];
+        const bool runs = machine_runs(supervisor->machine, shard);
+        if (runs && child->status[0] != '\0' &&
+            child->generation == supervisor->machine->members[shard].generation) {
+            continue;
+        }
+        if (child->process != 0 && !child->is_replaced) {
+            child->is_replaced = true;
+            (void)kill(child->process, SIGTERM);
+        } else if (child->process == 0 && runs) {
+            restart(supervisor, shard);
+        } else if (child->process == 0) {
+            *child = (struct child){0};
+        }
     }
 }
 
@@ -226,7 +288,7 @@ static void restart(struct supervisor *supervisor, unsigned shard)
 static void stop(struct supervisor *supervisor)
 {
     supervisor->is_stopping = true;
-    for (size_t i = 0; i < SHARDS_MAX; i++) {
+    for (size_t i = 0; i <= AGENT; i++) {
         supervisor->children[i].restart_us = 0;
         if (supervisor->children[i].process != 0) {
             (void)kill(supervisor->children[i].process, SIGTERM);
@@ -253,21 +315,17 @@ static void reload(struct supervisor *supervisor)
     supervisor->is_reloading = true;
     const bool is_valid = read_file(supervisor);
     if (!is_valid) {
-        say(supervisor, SHARDS_MAX, KVAPP_LOG_WARN, "%s", supervisor->mistake);
+        machine_log(supervisor->machine, SHARDS_MAX, KVAPP_LOG_WARN, "%s", supervisor->mistake);
     }
+    load_machine(supervisor);
     for (unsigned shard = 0; shard < SHARDS_MAX; shard++) {
         struct child *child = &supervisor->children[shard];
-        const bool has_section = supervisor->options.file->sections[shard] != NULL;
         if (child->process != 0) {
             reload_child(child);
-        } else if (is_valid && has_section) {
-            if (child->status[0] == '\0') {
-                say(supervisor, shard, KVAPP_LOG_WARN,
-                    "the other servers keep their shares of the memory until they restart");
-            }
-            start(supervisor, shard);
-        } else if (!has_section) {
+        } else if (!machine_runs(supervisor->machine, shard)) {
             *child = (struct child){0};
+        } else if (is_valid) {
+            start(supervisor, shard);
         }
     }
 }
@@ -281,8 +339,14 @@ static void on_exit_of(struct supervisor *supervisor, unsigned shard, int how)
     if (child->socket >= 0) {
         (void)close(child->socket);
     }
+    if (shard == AGENT || child->is_replaced) {
+        const uint64_t pause_us = shard == AGENT ? RESTART_US : 0;
+        *child = (struct child){.restart_us = supervisor->is_stopping ? 0 : now_us() + pause_us};
+        return;
+    }
     *child = (struct child){
-        .exit_status = has_crashed   ? EXIT_FAILED
+        .generation = child->generation,
+        .exit_status = has_crashed   ? SERVER_FAILED
                        : number != 0 ? 0
                                      : WEXITSTATUS(how),
         .restart_us = has_crashed && !supervisor->is_stopping ? now_us() + RESTART_US : 0,
@@ -294,11 +358,12 @@ static void on_exit_of(struct supervisor *supervisor, unsigned shard, int how)
                        child->exit_status);
     }
     if (child->exit_status != 0 || !supervisor->is_stopping) {
-        say(supervisor, shard, child->exit_status != 0 ? KVAPP_LOG_ERROR : KVAPP_LOG_WARN,
-            "the server %s%s%s", has_crashed ? "was " : "", child->status,
-            supervisor->is_stopping ? ""
-            : has_crashed           ? "; restarting it"
-                                    : "; a reload (SIGHUP) starts it again");
+        machine_log(supervisor->machine, shard,
+                    child->exit_status != 0 ? KVAPP_LOG_ERROR : KVAPP_LOG_WARN, "the server %s%s%s",
+                    has_crashed ? "was " : "", child->status,
+                    supervisor->is_stopping ? ""
+                    : has_crashed           ? "; restarting it"
+                                            : "; a reload (SIGHUP) starts it again");
     }
 }
 
@@ -307,7 +372,7 @@ static void reap(struct supervisor *supervisor)
 {
     int how = 0;
     for (pid_t process; (process = waitpid(-1, &how, WNOHANG)) > 0;) {
-        for (unsigned shard = 0; shard < SHARDS_MAX; shard++) {
+        for (unsigned shard = 0; shard <= AGENT; shard++) {
             if (supervisor->children[shard].process == process) {
                 on_exit_of(supervisor, shard, how);
             }
@@ -376,7 +441,12 @@ static void take_messages(struct supervisor *supervisor, unsigned shard)
     ssize_t size = 0;
     while ((size = recv(child->socket, message, sizeof message - 1, MSG_DONTWAIT)) > 0) {
         message[size] = '\0';
-        take_message(supervisor, shard, message);
+        if (shard == AGENT) {
+            load_machine(supervisor);
+            follow_members(supervisor);
+        } else {
+            take_message(supervisor, shard, message);
+        }
     }
     if (size == 0) {
         (void)close(child->socket);
@@ -384,7 +454,8 @@ static void take_messages(struct supervisor *supervisor, unsigned shard)
     }
 }
 
-/* The service is ready when one server is, and no other is in its first startup. */
+/* The service is ready when one server is, and no other is in its first startup. So is a machine
+ * without members. */
 static void report(struct supervisor *supervisor)
 {
     bool awaits_start = false;
@@ -396,10 +467,17 @@ static void report(struct supervisor *supervisor)
         awaits_start = awaits_start || child->is_starting;
         awaits_verdict = awaits_verdict || child->is_reloading;
         has_server = has_server || child->has_reported;
-        if (child->status[0] != '\0') {
+        if (child->status[0] != '\0' && shard == 0 &&
+            !supervisor->machine->members[0].is_of_shard) {
+            buf_print(&status, "%s", child->status);
+        } else if (child->status[0] != '\0') {
             buf_print(&status, "%sshard %u: %s", status.size == 0 ? "" : "; ", shard,
                       child->status);
         }
+    }
+    if (status.size == 0) {
+        has_server = true;
+        buf_print(&status, "the cluster has assigned no member to this machine");
     }
     supervisor->is_ready = supervisor->is_ready || (has_server && !awaits_start);
     if (supervisor->is_reloading && !awaits_verdict) {
@@ -411,7 +489,7 @@ static void report(struct supervisor *supervisor)
               supervisor->is_stopping                             ? "STOPPING=1\n"
               : supervisor->is_ready && !supervisor->is_reloading ? "READY=1\n"
                                                                   : "",
-              (int)status.size, status.size == 0 ? "" : (const char *)status.data);
+              SLICE_ARGS(buf_slice(&status)));
     buf_put_u8(&lines, '\0');
     if (!slice_equal(buf_slice(&lines), buf_slice(&supervisor->reported))) {
         service_notify(SERVICE_SYSTEMD, (const char *)lines.data);
@@ -427,7 +505,8 @@ static void abort_hung(struct supervisor *supervisor, unsigned shard)
 {
     struct child *child = &supervisor->children[shard];
     if (!child->is_aborted) {
-        say(supervisor, shard, KVAPP_LOG_ERROR, "the server does not respond; aborting it");
+        machine_log(supervisor->machine, shard, KVAPP_LOG_ERROR,
+                    "the server does not respond; aborting it");
     }
     (void)kill(child->process, child->is_aborted ? SIGKILL : SIGABRT);
     (void)kill(child->process, SIGCONT);
@@ -441,7 +520,7 @@ static uint64_t run_timers(struct supervisor *supervisor)
     service_watchdog_feed(&supervisor->watchdog, SERVICE_SYSTEMD, now_us());
     uint64_t next_us =
         supervisor->watchdog.timeout_us == 0 ? UINT64_MAX : supervisor->watchdog.next_us;
-    for (unsigned shard = 0; shard < SHARDS_MAX; shard++) {
+    for (unsigned shard = 0; shard <= AGENT; shard++) {
         const struct child *child = &supervisor->children[shard];
         if (child->restart_us != 0 && child->restart_us <= now_us()) {
             restart(supervisor, shard);
@@ -456,15 +535,15 @@ static uint64_t run_timers(struct supervisor *supervisor)
 
 static void wait_for_events(struct supervisor *supervisor, uint64_t until_us)
 {
-    struct pollfd files[SHARDS_MAX + 1];
-    for (size_t i = 0; i < SHARDS_MAX; i++) {
+    struct pollfd files[AGENT + 2];
+    for (size_t i = 0; i <= AGENT; i++) {
         const struct child *child = &supervisor->children[i];
         files[i] =
             (struct pollfd){.fd = child->process != 0 ? child->socket : -1, .events = POLLIN};
     }
-    files[SHARDS_MAX] = (struct pollfd){.fd = supervisor->signals, .events = POLLIN};
-    (void)poll(files, SHARDS_MAX + 1, (int)least(minus(until_us, now_us()) / 1000 + 1, INT32_MAX));
-    for (unsigned shard = 0; shard < SHARDS_MAX; shard++) {
+    files[AGENT + 1] = (struct pollfd){.fd = supervisor->signals, .events = POLLIN};
+    (void)poll(files, AGENT + 2, (int)least(minus(until_us, now_us()) / 1000 + 1, INT32_MAX));
+    for (unsigned shard = 0; shard <= AGENT; shard++) {
         if (files[shard].revents != 0) {
             take_messages(supervisor, shard);
         }
@@ -472,7 +551,8 @@ static void wait_for_events(struct supervisor *supervisor, uint64_t until_us)
     take_signals(supervisor);
 }
 
-/* Returns the supervisor's exit status, or -1 while a server runs or will restart. */
+/* Returns the supervisor's exit status, or -1 while a server runs or will restart. An enrolled
+ * machine whose members were removed waits for new ones. */
 static int exit_status_of(const struct supervisor *supervisor)
 {
     int highest = 0;
@@ -483,7 +563,8 @@ static int exit_status_of(const struct supervisor *supervisor)
         }
         highest = child->exit_status > highest ? child->exit_status : highest;
     }
-    return highest;
+    return highest == 0 && supervisor->machine->is_enrolled && !supervisor->is_stopping ? -1
+                                                                                        : highest;
 }
 
 static bool open_signals(struct supervisor *supervisor)
@@ -501,30 +582,97 @@ static bool open_signals(struct supervisor *supervisor)
     return supervisor->signals >= 0;
 }
 
-int supervisor_run(const struct options *options, struct log_style *style, supervised_fn serve)
+/* Takes over the machine. */
+static int supervise(const struct options *options, struct machine *machine)
 {
-    struct supervisor supervisor = {.started = options,
-                                    .options = *options,
-                                    .style = style,
-                                    .serve = serve,
-                                    .process = getpid(),
-                                    .watchdog = service_watchdog_read(SERVICE_SYSTEMD)};
-    if (!open_signals(&supervisor)) {
-        say(&supervisor, SHARDS_MAX, KVAPP_LOG_ERROR, "cannot handle signals: %s", strerror(errno));
-        return EXIT_FAILED;
+    struct supervisor supervisor = {
+        .started = options,
+        .options = *options,
+        .machine = machine,
+        .shares = mmap(NULL, SHARDS_MAX * sizeof(struct io_share), PROT_READ | PROT_WRITE,
+                       MAP_SHARED | MAP_ANONYMOUS, -1, 0),
+        .process = getpid(),
+        .watchdog = service_watchdog_read(SERVICE_SYSTEMD),
+    };
+    machine->options = &supervisor.options;
+    if (supervisor.shares == MAP_FAILED || !open_signals(&supervisor)) {
+        machine_log(machine, SHARDS_MAX, KVAPP_LOG_ERROR, "cannot supervise: %s", strerror(errno));
+        machine_free(machine);
+        return SERVER_FAILED;
     }
-    for (unsigned shard = 0; (shard = config_file_next_shard(options->file, shard)) < SHARDS_MAX;
-         shard++) {
-        supervisor.children[shard].is_starting = true;
-        start(&supervisor, shard);
+    load_machine(&supervisor);
+    for (unsigned shard = 0; shard <= AGENT; shard++) {
+        if (shard == AGENT ? supervisor.machine->is_enrolled
+                           : machine_runs(supervisor.machine, shard)) {
+            supervisor.children[shard].is_starting = true;
+            start(&supervisor, shard);
+        }
     }
-    for (uint64_t until_us = 0; exit_status_of(&supervisor) < 0;) {
+    int exit_status = -1;
+    for (uint64_t until_us = 0; exit_status < 0; exit_status = exit_status_of(&supervisor)) {
         wait_for_events(&supervisor, until_us);
         until_us = run_timers(&supervisor);
         report(&supervisor);
     }
+    if (supervisor.children[AGENT].process != 0) {
+        (void)kill(supervisor.children[AGENT].process, SIGKILL);
+        (void)waitpid(supervisor.children[AGENT].process, NULL, 0);
+    }
     (void)close(supervisor.signals);
     buf_done(&supervisor.reported);
+    machine_free(supervisor.machine);
     free_file(&supervisor, supervisor.options.file);
-    return exit_status_of(&supervisor);
+    return exit_status;
+}
+
+/* ---- the subcommand ---- */
+
+/* A file that names its members can still run them where the machine cannot save its state. */
+static bool prepare(struct machine *machine, char error[SERVER_MISTAKE_SIZE])
+{
+    char directory[PATH_MAX];
+    (void)snprintf(directory, sizeof directory, "%s", machine->file->path);
+    const bool is_read_only = machine->is_enrolled && access(dirname(directory), W_OK) != 0;
+    if (is_read_only) {
+        (void)snprintf(error, SERVER_MISTAKE_SIZE,
+                       "this machine cannot get members or certificates from the cluster, because "
+                       "the directory of %.300s is not writable",
+                       machine->file->path);
+        if (machine->file->settings[OPTION_MACHINE].line != 0 ||
+            access(machine->bundle_path, F_OK) == 0) {
+            return false;
+        }
+        machine_log(machine, SHARDS_MAX, KVAPP_LOG_WARN, "%s", error);
+        machine->is_enrolled = false;
+    }
+    return (machine->options->file->has_selection ||
+            shard_check_all(machine->options, error, SERVER_MISTAKE_SIZE)) &&
+           (!machine->is_enrolled || machine_write_bundle(machine, error, SERVER_MISTAKE_SIZE));
+}
+
+int machine_main(const struct options *options)
+{
+    const struct supervision alone = {.socket = SERVICE_SYSTEMD};
+    struct machine *machine = machine_load(options);
+    if (machine == NULL) {
+        return server_main(options, &alone);
+    }
+    char error[SERVER_MISTAKE_SIZE];
+    struct log_style style = server_log_style(options);
+    const unsigned shard = (unsigned)options_number(options, OPTION_SHARD);
+    const bool runs_one = options_given(options, OPTION_SHARD);
+    server_ignore_signals();
+    (void)snprintf(error, sizeof error, "this machine has no member of shard %u", shard);
+    int exit_status = SERVER_USAGE;
+    if ((runs_one && !machine_runs(machine, shard)) || !prepare(machine, error)) {
+        server_complain(&style, error);
+    } else if (runs_one || (!machine->is_enrolled && !config_file_has_sections(options->file))) {
+        exit_status = serve(machine, shard, alone);
+    } else {
+        server_explain_options(
+            options, (enum kvapp_log_level)options_number(options, OPTION_LOG_LEVEL), &style);
+        return supervise(options, machine);
+    }
+    machine_free(machine);
+    return exit_status;
 }

@@ -1,0 +1,147 @@
+/*
+ * The options of a machine's servers: those of its file, with each member's identity on top.
+ *
+ * Shard N keeps its data in shard-N below the data directory, unless its section names another one.
+ * In a file without sections, shard 0 uses the data directory itself, so a first split moves no
+ * data. The ports for listening and for HTTP keep their distance from the member's address.
+ */
+#include "tools/machine/machine.h"
+
+#include "base/assert.h"
+#include "tools/setup/host_list.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+/* Without a format, the option is not set. */
+__attribute__((format(printf, 3, 4))) static void assign(struct options *options, enum option_id id,
+                                                         const char *format, ...)
+{
+    const struct option *option = &option_table[id];
+    struct option_value *value = &options->values[id];
+    options->is_assigned[id] = true;
+    *value = (struct option_value){0};
+    if (format != NULL) {
+        struct buf text = {0};
+        va_list arguments;
+        va_start(arguments, format);
+        buf_vprint(&text, format, arguments);
+        va_end(arguments);
+        value->source = OPTION_FROM_FILE;
+        value->text = option_texts_keep(&options->texts, buf_slice(&text));
+        (void)option_parse(option, value->text, &value->number);
+        buf_done(&text);
+    }
+}
+
+static void select_directory(struct options *options, unsigned shard)
+{
+    char error[OPTIONS_ERROR_SIZE];
+    const struct config_file *file = options->file;
+    if (file->has_selection) {
+        return;
+    }
+    if (file->sections[shard] != NULL) {
+        CHECK(options_select_shard(options, shard, error, sizeof error) == 0);
+    } else if (shard != 0 || config_file_has_sections(file)) {
+        const enum option_source source = options->values[OPTION_DATA_DIR].source;
+        const char *root = options_string(options, OPTION_DATA_DIR);
+        assign(options, OPTION_DATA_DIR, "%s/shard-%u",
+               root != NULL ? root : option_table[OPTION_DATA_DIR].initial, shard);
+        options->values[OPTION_DATA_DIR].source = source;
+    }
+}
+
+void machine_data_dir(const struct machine *machine, unsigned shard, char ret_path[PATH_MAX])
+{
+    struct options options;
+    options_copy(machine->options, &options);
+    select_directory(&options, shard);
+    const char *path = options_string(&options, OPTION_DATA_DIR);
+    (void)snprintf(ret_path, PATH_MAX, "%s", path == NULL ? "" : path);
+    options_done(&options);
+}
+
+/* A member that has run lists its peers. If it has lost its data, it then waits instead of joining
+ * under the same id. */
+static void assign_identity(struct options *options, const struct machine_member *member)
+{
+    const struct placement *own = &member->placement;
+    const struct listed_member *contact = NULL;
+    for (size_t i = member->peers.count; i > 0; i--) {
+        contact = member->peers.at[i - 1].id != own->id ? &member->peers.at[i - 1] : contact;
+    }
+    assign(options, OPTION_NODE_ID, "%" PRIu64, own->id);
+    assign(options, OPTION_BIND, "%s", own->address);
+    assign(options, OPTION_WITNESS, own->is_witness ? "yes" : NULL);
+    if (options->file->has_selection || !options_given(options, OPTION_SHARD)) {
+        assign(options, OPTION_SHARD, member->is_of_shard ? "%" PRIu32 : NULL, own->shard);
+    }
+    if (contact != NULL && (!member->has_run || member->owner != own->shard)) {
+        assign(options, OPTION_JOIN, "%s", contact->address);
+        assign(options, OPTION_CLUSTER, NULL);
+        return;
+    }
+    struct buf list = {0};
+    address_list_write(&member->peers, &list);
+    assign(options, OPTION_JOIN, NULL);
+    assign(options, OPTION_CLUSTER, "%s", (const char *)list.data);
+    buf_done(&list);
+}
+
+const char *machine_first_port(const struct machine *machine, enum option_id id)
+{
+    const struct config_file *file = machine->file;
+    return machine->options->values[id].source > OPTION_FROM_FILE
+               ? options_string(machine->options, id)
+               : (const char *)config_file_setting(file, config_file_next_shard(file, 0), id)
+                     ->text.data;
+}
+
+static void assign_ports(const struct machine *machine, const struct placement *own,
+                         struct options *options)
+{
+    const long distance = (long)host_port(own->address) - (long)host_port(machine->name);
+    const char *listen = machine_first_port(machine, OPTION_LISTEN);
+    const char *http = machine_first_port(machine, OPTION_HTTP_PORT);
+    uint64_t port = 0;
+    if (listen != NULL) {
+        assign(options, OPTION_LISTEN, "%.*s:%ld", (int)(strrchr(listen, ':') - listen), listen,
+               (long)host_port(listen) + distance);
+    }
+    if (http != NULL &&
+        option_parse(&option_table[OPTION_HTTP_PORT], slice_of_string(http), &port)) {
+        assign(options, OPTION_HTTP_PORT, "%ld", port == 0 ? 0 : (long)port + distance);
+    }
+    if (own->shard != 0) {
+        assign(options, OPTION_ETCD_PORT, "0");
+    } else if (!options_given(options, OPTION_ETCD_PORT)) {
+        assign(options, OPTION_ETCD_PORT, "%" PRIu32, own->etcd_port);
+    }
+}
+
+void machine_member_options(const struct machine *machine, unsigned shard,
+                            struct options *ret_options)
+{
+    const struct machine_member *member = &machine->members[shard];
+    const struct placement *own = &member->placement;
+    options_copy(machine->options, ret_options);
+    select_directory(ret_options, shard);
+    if (machine_has_embedded_certificate(machine) && access(machine->bundle_path, F_OK) == 0) {
+        assign(ret_options, OPTION_TLS_CERT, "%s", machine->bundle_path);
+        assign(ret_options, OPTION_TLS_CA, "%s", machine->bundle_path);
+    }
+    if (own->id == 0 || member->is_from_file) {
+        return;
+    }
+    const char *bind = options_string(ret_options, OPTION_BIND);
+    if (bind == NULL || strcmp(bind, own->address) != 0 ||
+        (shard != 0 && !ret_options->file->has_selection)) {
+        assign_ports(machine, own, ret_options);
+    }
+    if (!options_given(ret_options, OPTION_PRIORITY) && own->priority != 1) {
+        assign(ret_options, OPTION_PRIORITY, "%" PRIu32, own->priority);
+    }
+    assign_identity(ret_options, member);
+}

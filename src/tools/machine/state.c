@@ -1,0 +1,335 @@
+/* Loads and saves a machine's state. It begins as what the machine's file says. */
+#include "tools/machine/machine.h"
+
+#include "base/fixed_text.h"
+#include "base/hash.h"
+#include "base/memory.h"
+#include "config/program/config_save.h"
+#include "log/data_dir.h"
+#include "server/option_checks/server_check.h"
+#include "server/process/server.h"
+#include "tools/cert/pem_keys.h"
+
+#include <poll.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+enum { STATE_FORMAT = 1, PATH_SIZE = PATH_MAX + 16 };
+
+/* Drops the line if nobody reads the log, because waiting would delay restarts. */
+void machine_log(const struct machine *machine, unsigned shard, enum kvapp_log_level level,
+                 const char *format, ...)
+{
+    struct pollfd log = {.fd = STDERR_FILENO, .events = POLLOUT};
+    if (level > options_number(machine->options, OPTION_LOG_LEVEL) || poll(&log, 1, 0) != 1) {
+        return;
+    }
+    char line[SERVER_MISTAKE_SIZE + 100];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(line, sizeof line, format, arguments);
+    va_end(arguments);
+    struct log_style style = server_log_style(machine->options);
+    style.has_shard = shard < SHARDS_MAX && (shard != 0 || machine->members[0].is_of_shard);
+    style.shard = shard;
+    log_line(&style, level, line);
+}
+
+/* ---- the encoding ---- */
+
+static void list_fields(struct codec *codec, struct address_list *list)
+{
+    codec_count(codec, &list->count, MEMBERS_MAX);
+    for (size_t i = 0; i < list->count; i++) {
+        codec_u64(codec, &list->at[i].id);
+        address_field(codec, list->at[i].address);
+    }
+}
+
+static void buf_field(struct codec *codec, struct buf *buf)
+{
+    struct slice bytes = buf_slice(buf);
+    codec_sized(codec, &bytes);
+    if (codec->out == NULL) {
+        buf_append_slice(buf, bytes);
+    }
+}
+
+static void member_fields(struct codec *codec, struct machine_member *member)
+{
+    bool exists = member->placement.id != 0;
+    bool *const flags[] = {&exists, &member->is_from_file, &member->is_removed, &member->has_run,
+                           &member->is_of_shard};
+    codec_many_flags(codec, flags, sizeof flags / sizeof flags[0]);
+    if (exists) {
+        placement_fields(codec, &member->placement);
+        codec_enum(codec, &member->owner, SHARDS_MAX);
+        codec_u64(codec, &member->index);
+        codec_u64(codec, &member->split_ticket);
+        codec_u64(codec, &member->generation);
+        list_fields(codec, &member->peers);
+    }
+}
+
+static void machine_fields(struct codec *codec, struct machine *machine)
+{
+    uint32_t format = STATE_FORMAT;
+    codec_u32(codec, &format);
+    codec_require(codec, format == STATE_FORMAT);
+    address_field(codec, machine->name);
+    codec_u64(codec, &machine->cluster_digest);
+    codec_u64(codec, &machine->members_digest);
+    codec_u64(codec, &machine->blocks_digest);
+    codec_u64(codec, &machine->generation);
+    for (size_t shard = 0; shard < SHARDS_MAX; shard++) {
+        member_fields(codec, &machine->members[shard]);
+        list_fields(codec, &machine->contacts[shard]);
+    }
+    codec_u64(codec, &machine->certificate_version);
+    codec_u64(codec, &machine->authorities_version);
+    buf_field(codec, &machine->certificate);
+    buf_field(codec, &machine->authorities);
+    buf_field(codec, &machine->machine_keys);
+    buf_field(codec, &machine->revoked);
+}
+
+void machine_encode(const struct machine *machine, struct buf *out)
+{
+    struct codec codec = codec_encoder(out);
+    machine_fields(&codec, (struct machine *)(uintptr_t)machine);
+}
+
+/* ---- the first state, from the file ---- */
+
+static const char *text_in(const struct config_file *file, unsigned shard, enum option_id id)
+{
+    return (const char *)config_file_setting(file, shard, id)->text.data;
+}
+
+/* A file names a member by its id, by its address, or by both. */
+static void read_member(const struct config_file *file, unsigned shard,
+                        struct machine_member *member)
+{
+    char error[OPTIONS_ERROR_SIZE];
+    const char *bind = text_in(file, shard, OPTION_BIND);
+    const char *cluster = text_in(file, shard, OPTION_CLUSTER);
+    const uint64_t id = config_file_setting(file, shard, OPTION_NODE_ID)->number;
+    struct address_list listed = {0};
+    if (cluster != NULL) {
+        (void)address_list_parse_shard(cluster, shard, &listed, error, sizeof error);
+    }
+    const struct listed_member *self =
+        bind != NULL ? address_list_find_address(&listed, bind) : address_list_find(&listed, id);
+    const struct config_setting *priority = config_file_setting(file, shard, OPTION_PRIORITY);
+    *member = (struct machine_member){
+        .placement =
+            {
+                .shard = shard,
+                .id = id != 0        ? id
+                      : self != NULL ? self->id
+                                     : 1,
+                .is_witness = config_file_setting(file, shard, OPTION_WITNESS)->number != 0,
+                .priority = priority->line != 0 ? (uint32_t)priority->number : 1,
+                .etcd_port = (uint32_t)config_file_setting(file, shard, OPTION_ETCD_PORT)->number,
+            },
+        .is_from_file = true,
+        .is_of_shard = config_file_has_sections(file),
+        .owner = shard,
+    };
+    text_copy(member->placement.address, ADDRESS_SIZE_MAX,
+              slice_of_string(bind != NULL   ? bind
+                              : self != NULL ? self->address
+                                             : "127.0.0.1" ADDRESS_DEFAULT_PORT));
+}
+
+static uint64_t add_to_digest(uint64_t digest, const char *text)
+{
+    return text == NULL ? digest : hash_bytes_seeded(text, strlen(text), digest);
+}
+
+static void read_file(struct machine *machine)
+{
+    static const enum option_id of_member[] = {OPTION_NODE_ID, OPTION_BIND, OPTION_CLUSTER,
+                                               OPTION_JOIN, OPTION_WITNESS};
+    const struct config_file *file = machine->file;
+    const char *name = text_in(file, CONFIG_COMMON, OPTION_MACHINE);
+    const bool has_one =
+        !config_file_has_sections(file) &&
+        (file->settings[OPTION_BIND].line != 0 || file->settings[OPTION_NODE_ID].line != 0);
+    for (unsigned shard = 0; shard < SHARDS_MAX; shard++) {
+        if (file->sections[shard] == NULL && !(has_one && shard == 0)) {
+            continue;
+        }
+        read_member(file, shard, &machine->members[shard]);
+        name = name != NULL ? name : machine->members[shard].placement.address;
+        for (size_t i = 0; i < sizeof of_member / sizeof of_member[0]; i++) {
+            machine->members_digest =
+                add_to_digest(machine->members_digest, text_in(file, shard, of_member[i]));
+        }
+    }
+    text_copy(machine->name, sizeof machine->name, slice_of_string(name == NULL ? "" : name));
+    machine->cluster_digest = add_to_digest(0, text_in(file, CONFIG_COMMON, OPTION_INITIAL_ADMIN));
+}
+
+/* Members that options outside the file identify, or that replace themselves, follow no assignment.
+ * A file that has lost its `initial-admin` still does. */
+static bool is_enrolled(const struct machine *machine, const char *state_path)
+{
+    static const enum option_id identifying[] = {OPTION_NODE_ID, OPTION_BIND, OPTION_JOIN,
+                                                 OPTION_WITNESS};
+    const struct options *options = machine->options;
+    const struct config_file *file = machine->file;
+    bool is_identified =
+        options_typed(options, OPTION_CLUSTER) ||
+        options_number(options, OPTION_REPLACE_LOST) != 0 ||
+        file->settings[OPTION_REPLACE_LOST].number != 0 ||
+        (!config_file_has_sections(file) && file->settings[OPTION_SHARD].line != 0);
+    for (size_t i = 0; i < sizeof identifying / sizeof identifying[0]; i++) {
+        is_identified |= options->values[identifying[i]].source > OPTION_FROM_FILE;
+    }
+    return machine->name[0] != '\0' && !is_identified &&
+           (config_file_is_of_machine(file) || access(state_path, F_OK) == 0);
+}
+
+/* ---- the saved state ---- */
+
+static void name_state(const struct machine *machine, unsigned shard, char ret_path[PATH_SIZE])
+{
+    char directory[PATH_MAX];
+    if (shard == SHARDS_MAX) {
+        (void)snprintf(ret_path, PATH_SIZE, "%s.state", machine->file->path);
+    } else {
+        machine_data_dir(machine, shard, directory);
+        (void)snprintf(ret_path, PATH_SIZE, "%s/" MACHINE_STATE_NAME, directory);
+    }
+}
+
+/* Returns NULL if the state is missing or damaged, or that of another machine or cluster. */
+static struct machine *read_state(const struct machine *first, const char *path)
+{
+    struct buf bytes = {0};
+    struct machine *saved = memory_new(1, sizeof *saved);
+    bool is_valid = pem_read_file(path, &bytes) && bytes.size > sizeof(uint64_t);
+    if (is_valid) {
+        const size_t size = bytes.size - sizeof(uint64_t);
+        struct codec codec = codec_decoder(slice_of(bytes.data, size));
+        machine_fields(&codec, saved);
+        is_valid = reader_finished(&codec.in) &&
+                   get_u64(bytes.data + size) == hash_bytes(bytes.data, size) &&
+                   strcmp(saved->name, first->name) == 0 &&
+                   (first->cluster_digest == 0 || saved->cluster_digest == first->cluster_digest);
+    }
+    buf_done(&bytes);
+    if (!is_valid) {
+        machine_free(saved);
+        return NULL;
+    }
+    return saved;
+}
+
+/* An operator who edits a member in the file, as for `kvapp init --move`, overrides the cluster. */
+static void take_edits(struct machine *saved, const struct machine *first)
+{
+    for (size_t shard = 0; shard < SHARDS_MAX; shard++) {
+        const uint64_t id = saved->members[shard].placement.id;
+        if (saved->members_digest != first->members_digest &&
+            (id == first->members[shard].placement.id || saved->members[shard].is_from_file)) {
+            const uint64_t generation = saved->members[shard].generation;
+            saved->members[shard] = first->members[shard];
+            saved->members[shard].generation = generation;
+        }
+    }
+    saved->members_digest = first->members_digest;
+}
+
+/* Takes over `first`. */
+static struct machine *continue_from(struct machine *first)
+{
+    char path[PATH_SIZE];
+    name_state(first, SHARDS_MAX, path);
+    struct machine *saved = read_state(first, path);
+    for (unsigned shard = 0; shard < SHARDS_MAX && saved == NULL; shard++) {
+        name_state(first, shard, path);
+        saved = read_state(first, path);
+    }
+    if (saved == NULL) {
+        return first;
+    }
+    take_edits(saved, first);
+    saved->options = first->options;
+    saved->file = first->file;
+    saved->is_enrolled = true;
+    memcpy(saved->bundle_path, first->bundle_path, sizeof saved->bundle_path);
+    free(first);
+    return saved;
+}
+
+static void ignore_mistake(void *, size_t, const char *)
+{
+}
+
+struct machine *machine_load(const struct options *options)
+{
+    const struct config_file *file = options->file;
+    if (file == NULL || file->is_for_client) {
+        return NULL;
+    }
+    char path[PATH_SIZE];
+    struct machine *machine = memory_new(1, sizeof *machine);
+    machine->options = options;
+    (void)config_file_parse(file->path, buf_slice(&file->text), ignore_mistake, NULL,
+                            &machine->file);
+    (void)snprintf(machine->bundle_path, sizeof machine->bundle_path, "%s.pem", file->path);
+    read_file(machine);
+    name_state(machine, SHARDS_MAX, path);
+    machine->is_enrolled = is_enrolled(machine, path);
+    if (machine->is_enrolled) {
+        machine = continue_from(machine);
+        machine_take_blocks(machine);
+    } else if (!config_file_has_sections(file)) {
+        machine_free(machine);
+        return NULL;
+    }
+    return machine;
+}
+
+void machine_free(struct machine *machine)
+{
+    if (machine != NULL) {
+        config_file_free(machine->file);
+        buf_done(&machine->certificate);
+        buf_done(&machine->authorities);
+        buf_done(&machine->machine_keys);
+        buf_done(&machine->revoked);
+        free(machine);
+    }
+}
+
+/* A copy goes only into the directory of a confirmed member, so release 0.8 never finds one, and an
+ * unmounted disk stays empty. It is only a spare, so a full disk is no error. */
+static void save_copies(const struct machine *machine, struct slice bytes)
+{
+    char error[OPTIONS_ERROR_SIZE];
+    char path[PATH_SIZE];
+    for (unsigned shard = 0; shard < SHARDS_MAX; shard++) {
+        if (machine_runs(machine, shard) && machine->members[shard].has_run &&
+            machine_has_data(machine, shard)) {
+            name_state(machine, shard, path);
+            (void)config_save_text(path, bytes, error, sizeof error);
+        }
+    }
+}
+
+bool machine_save(const struct machine *machine, char *error, size_t error_size)
+{
+    char path[PATH_SIZE];
+    struct buf bytes = {0};
+    machine_encode(machine, &bytes);
+    buf_put_u64(&bytes, hash_bytes(bytes.data, bytes.size));
+    name_state(machine, SHARDS_MAX, path);
+    const bool is_saved = config_save_text(path, buf_slice(&bytes), error, error_size) == 0 &&
+                          machine_write_bundle(machine, error, error_size);
+    save_copies(machine, buf_slice(&bytes));
+    buf_done(&bytes);
+    return is_saved;
+}
