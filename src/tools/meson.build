@@ -172,6 +172,7 @@ tools_sources = files(
     'machine/join.c',
     'machine/member_options.c',
     'machine/members.c',
+    'machine/serve.c',
     'machine/state.c',
     'machine/supervisor.c',
     'probe/probe.c',

@@ -98,7 +98,7 @@ void pem_put_certificates(struct slice text, enum pem_kind kind, struct buf *out
 
 void pem_put_key(struct slice text, struct buf *out)
 {
-    static char no_password[] = "";
+    char no_password[] = "";
     BIO *input = BIO_new_mem_buf(text.size == 0 ? (const uint8_t *)"" : text.data, (int)text.size);
     BIO *output = BIO_new(BIO_s_mem());
     EVP_PKEY *key = PEM_read_bio_PrivateKey(input, NULL, NULL, no_password);

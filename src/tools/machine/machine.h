@@ -10,7 +10,7 @@
 
 #include "base/address_list.h"
 #include "config/config_file.h"
-#include "server/process/log.h"
+#include "server/process/service_manager.h"
 #include "store/encoding/description.h"
 
 #include <limits.h>
@@ -85,6 +85,8 @@ void machine_member_options(const struct machine *machine, unsigned shard,
 
 void machine_data_dir(const struct machine *machine, unsigned shard, char ret_path[PATH_MAX]);
 
+struct io_share machine_share(const struct machine *machine, unsigned own);
+
 /* Returns the setting of a port option, such as --listen, for the machine's first member. */
 const char *machine_first_port(const struct machine *machine, enum option_id id);
 
@@ -121,10 +123,15 @@ bool machine_write_bundle(const struct machine *machine, char *error, size_t err
  * error with the `example`. */
 struct config_file *machine_read_input(const char *subcommand, const char *example);
 
-/* ---- agent.c ---- */
+/* ---- serve.c, supervisor.c, agent.c: each returns the exit status of its process ---- */
+
+int machine_serve(const struct machine *machine, unsigned shard, struct supervision supervision);
+
+/* Takes over the machine. */
+int supervisor_run(const struct options *options, struct machine *machine);
 
 /* Keeps the saved state up to date, and writes to `socket` after each change. Returns only after an
- * error, with an exit status. */
+ * error. */
 int agent_run(struct machine *machine, int socket);
 
 #endif

@@ -8,6 +8,7 @@
 #include "tools/machine/machine.h"
 
 #include "base/assert.h"
+#include "cluster/memory/account.h"
 #include "tools/setup/host_list.h"
 
 #include <inttypes.h>
@@ -144,4 +145,28 @@ void machine_member_options(const struct machine *machine, unsigned shard,
         assign(ret_options, OPTION_PRIORITY, "%" PRIu32, own->priority);
     }
     assign_identity(ret_options, member);
+}
+
+/*
+ * The data members get equal parts of the memory. A witness gets only what it uses when idle. Its
+ * buffers come from the reserves of the others, which also watch the limit that all of them share.
+ */
+struct io_share machine_share(const struct machine *machine, unsigned own)
+{
+    const struct config_file *file = machine->file;
+    struct io_share share = {0};
+    bool has_own_disk[SHARDS_MAX];
+    for (unsigned shard = 0; shard < SHARDS_MAX; shard++) {
+        has_own_disk[shard] =
+            file->sections[shard] != NULL && config_file_has_own_data_dir(file, shard);
+        if (machine_runs(machine, shard)) {
+            const bool is_witness = machine->members[shard].placement.is_witness;
+            share.memory_parts += !is_witness;
+            share.memory_set_aside += is_witness ? MEMORY_OVERHEAD : 0;
+            share.disk_parts += !has_own_disk[shard];
+        }
+    }
+    share.memory_parts = machine->members[own].placement.is_witness ? 0 : share.memory_parts;
+    share.disk_parts = has_own_disk[own] ? 1 : share.disk_parts;
+    return share;
 }

@@ -1,6 +1,5 @@
 /*
- * The subcommand `kvapp server`. For a machine, it runs one server process for each member, and the
- * agent that learns of changes:
+ * Runs one server process for each member of a machine, and the agent that learns of changes:
  *
  *     systemd ◄── sd_notify ── supervisor ◄── the same messages ── a process for each member
  *                                  ▲
@@ -14,22 +13,18 @@
  * It has no threads, so a server can be a fork of it. Thus all servers run the same version, even
  * after an upgrade has replaced the binary.
  */
-#include "tools/subcommands.h"
+#include "tools/machine/machine.h"
 
 #include "base/amounts.h"
 #include "base/fixed_text.h"
-#include "base/memory.h"
-#include "cluster/memory/account.h"
 #include "config/config_file.h"
 #include "config/program/clock.h"
 #include "server/option_checks/server_check.h"
 #include "server/option_checks/shard_check.h"
 #include "server/process/config_reload.h"
 #include "server/process/server.h"
-#include "tools/machine/machine.h"
 
 #include <errno.h>
-#include <libgen.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -133,30 +128,6 @@ static bool read_file(struct supervisor *supervisor)
     return is_valid;
 }
 
-/*
- * The data members get equal parts of the memory. A witness gets only what it uses when idle. Its
- * buffers come from the reserves of the others, which also watch the limit that all of them share.
- */
-static struct io_share share_of(const struct machine *machine, unsigned own)
-{
-    const struct config_file *file = machine->file;
-    struct io_share share = {0};
-    bool has_own_disk[SHARDS_MAX];
-    for (unsigned shard = 0; shard < SHARDS_MAX; shard++) {
-        has_own_disk[shard] =
-            file->sections[shard] != NULL && config_file_has_own_data_dir(file, shard);
-        if (machine_runs(machine, shard)) {
-            const bool is_witness = machine->members[shard].placement.is_witness;
-            share.memory_parts += !is_witness;
-            share.memory_set_aside += is_witness ? MEMORY_OVERHEAD : 0;
-            share.disk_parts += !has_own_disk[shard];
-        }
-    }
-    share.memory_parts = machine->members[own].placement.is_witness ? 0 : share.memory_parts;
-    share.disk_parts = has_own_disk[own] ? 1 : share.disk_parts;
-    return share;
-}
-
 /* Reads the saved state. A machine that can no longer be enrolled keeps its members. */
 static void load_machine(struct supervisor *supervisor)
 {
@@ -168,21 +139,11 @@ static void load_machine(struct supervisor *supervisor)
         machine_free(next);
     }
     for (unsigned shard = 0; shard < SHARDS_MAX; shard++) {
-        supervisor->shares[shard] = share_of(supervisor->machine, shard);
+        supervisor->shares[shard] = machine_share(supervisor->machine, shard);
     }
 }
 
 /* ---- starting a server ---- */
-
-static int serve(const struct machine *machine, unsigned shard, struct supervision supervision)
-{
-    struct options options;
-    machine_member_options(machine, shard, &options);
-    supervision.has_own_authority = machine_has_embedded_certificate(machine);
-    const int exit_status = server_main(&options, &supervision);
-    options_done(&options);
-    return exit_status;
-}
 
 [[noreturn]] static void become_child(const struct supervisor *supervisor, unsigned shard,
                                       int socket)
@@ -208,7 +169,7 @@ static int serve(const struct machine *machine, unsigned shard, struct supervisi
         _exit(agent_run(machine, socket));
     }
     const struct supervision supervision = {.socket = socket, .share = &supervisor->shares[shard]};
-    exit(serve(machine, shard, supervision));
+    exit(machine_serve(machine, shard, supervision));
 }
 
 static void start(struct supervisor *supervisor, unsigned shard)
@@ -582,8 +543,7 @@ static bool open_signals(struct supervisor *supervisor)
     return supervisor->signals >= 0;
 }
 
-/* Takes over the machine. */
-static int supervise(const struct options *options, struct machine *machine)
+int supervisor_run(const struct options *options, struct machine *machine)
 {
     struct supervisor supervisor = {
         .started = options,
@@ -622,57 +582,5 @@ static int supervise(const struct options *options, struct machine *machine)
     buf_done(&supervisor.reported);
     machine_free(supervisor.machine);
     free_file(&supervisor, supervisor.options.file);
-    return exit_status;
-}
-
-/* ---- the subcommand ---- */
-
-/* A file that names its members can still run them where the machine cannot save its state. */
-static bool prepare(struct machine *machine, char error[SERVER_MISTAKE_SIZE])
-{
-    char directory[PATH_MAX];
-    (void)snprintf(directory, sizeof directory, "%s", machine->file->path);
-    const bool is_read_only = machine->is_enrolled && access(dirname(directory), W_OK) != 0;
-    if (is_read_only) {
-        (void)snprintf(error, SERVER_MISTAKE_SIZE,
-                       "this machine cannot get members or certificates from the cluster, because "
-                       "the directory of %.300s is not writable",
-                       machine->file->path);
-        if (machine->file->settings[OPTION_MACHINE].line != 0 ||
-            access(machine->bundle_path, F_OK) == 0) {
-            return false;
-        }
-        machine_log(machine, SHARDS_MAX, KVAPP_LOG_WARN, "%s", error);
-        machine->is_enrolled = false;
-    }
-    return (machine->options->file->has_selection ||
-            shard_check_all(machine->options, error, SERVER_MISTAKE_SIZE)) &&
-           (!machine->is_enrolled || machine_write_bundle(machine, error, SERVER_MISTAKE_SIZE));
-}
-
-int machine_main(const struct options *options)
-{
-    const struct supervision alone = {.socket = SERVICE_SYSTEMD};
-    struct machine *machine = machine_load(options);
-    if (machine == NULL) {
-        return server_main(options, &alone);
-    }
-    char error[SERVER_MISTAKE_SIZE];
-    struct log_style style = server_log_style(options);
-    const unsigned shard = (unsigned)options_number(options, OPTION_SHARD);
-    const bool runs_one = options_given(options, OPTION_SHARD);
-    server_ignore_signals();
-    (void)snprintf(error, sizeof error, "this machine has no member of shard %u", shard);
-    int exit_status = SERVER_USAGE;
-    if ((runs_one && !machine_runs(machine, shard)) || !prepare(machine, error)) {
-        server_complain(&style, error);
-    } else if (runs_one || (!machine->is_enrolled && !config_file_has_sections(options->file))) {
-        exit_status = serve(machine, shard, alone);
-    } else {
-        server_explain_options(
-            options, (enum kvapp_log_level)options_number(options, OPTION_LOG_LEVEL), &style);
-        return supervise(options, machine);
-    }
-    machine_free(machine);
     return exit_status;
 }
