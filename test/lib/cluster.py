@@ -4,7 +4,7 @@ at by the end-to-end tests, the demo and the benchmark.
 
     Environment   what one case started; clean_up() stops it and tells what was wrong
     Cluster       members, how to find their leader, how to wait until they agree
-    Server        one process; its standard output and error go to one log file
+    Server        one server, or a machine's supervisor with its children, and their log file
 
 Ports: a raft port P in PORT_FIRST ... PORT_FIRST + 999 with the client port P + 1000 and the HTTP
 port P + 2000. A file lock for each raft port keeps tests that run at the same time apart.
@@ -18,6 +18,7 @@ import json
 import os
 import random
 import re
+import select
 import shutil
 import signal
 import socket
@@ -26,6 +27,7 @@ import sys
 import tempfile
 import threading
 import time
+from pathlib import Path
 from typing import Any
 
 import native
@@ -46,7 +48,8 @@ TIMINGS = ("--election-timeout-min", "--timing-mode", "--fast-mode", "--debug-mo
 SMALL_SEGMENTS = ["--segment-size", "4M"]
 
 REPORTS = re.compile(
-    r"(ERROR: AddressSanitizer|LeakSanitizer|ThreadSanitizer|runtime error:|kvapp: bug:).*")
+    r"(ERROR: AddressSanitizer|LeakSanitizer|ThreadSanitizer|runtime error:|kvapp: bug:"
+    r"|the server was killed by signal 4\b).*")
 # In build-asan, UBSan raises SIGILL. ASan then reports the stack, and ignores the server's handler.
 REPORT_TRAPS = "handle_sigill=2"
 # A thread that blocks all signals gets no report, so this exit status is the only evidence.
@@ -182,11 +185,44 @@ class Server:
         return self.trapped_earlier or (self.process is not None
                                         and self.process.returncode == TRAPPED)
 
+    def children(self) -> dict[str, int]:
+        """A supervisor's processes by name: kvapp-agent, kvapp-shard-0 and so on."""
+        found = {}
+        if self.process is not None and self.process.returncode is None:
+            pid = self.process.pid
+            with contextlib.suppress(OSError):
+                for child in Path(f"/proc/{pid}/task/{pid}/children").read_bytes().split():
+                    with contextlib.suppress(OSError):
+                        name = Path(f"/proc/{int(child)}/comm").read_text(encoding="utf-8")
+                        found[name.strip()] = int(child)
+        return {name: child for name, child in found.items() if name.startswith("kvapp-")}
+
+    @property
+    def pid(self) -> int:
+        """The process that serves: under a supervisor, its only server."""
+        servers = [pid for name, pid in self.children().items() if name != "kvapp-agent"]
+        return servers[0] if len(servers) == 1 else int(self.process.pid)
+
     def kill(self):
-        """kill -9, as by a power cut of the process."""
+        """kill -9, as by a power cut. A supervisor's children die with it, a moment later."""
         self.expected_end = True
-        self.process.kill()
-        self.process.wait()
+        with contextlib.ExitStack() as stack:
+            children = []
+            for pid in self.children().values():
+                with contextlib.suppress(ProcessLookupError):
+                    children.append(os.pidfd_open(pid))
+                    stack.callback(os.close, children[-1])
+            self.process.kill()
+            self.process.wait()
+            for child in children:
+                exited = select.poll()
+                exited.register(child, select.POLLIN)
+                exited.poll(30_000)
+
+    def signal_children(self, number: int) -> None:
+        for pid in self.children().values():
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, number)
 
     def destroy(self) -> None:
         self.kill()
@@ -200,8 +236,10 @@ class Server:
     def pause(self):
         self.paused = True
         self.process.send_signal(signal.SIGSTOP)
+        self.signal_children(signal.SIGSTOP)
 
     def resume(self):
+        self.signal_children(signal.SIGCONT)
         self.process.send_signal(signal.SIGCONT)
         self.paused = False
 
@@ -236,10 +274,11 @@ class Server:
     def is_logging(self) -> bool:
         """Whether a log thread is runnable or waits for the disk."""
         if self.process is not None and self.process.returncode is None:
-            for path in glob.glob("/proc/%d/task/*/stat" % self.process.pid):
-                with contextlib.suppress(OSError), open(path, "rb") as file:
-                    if re.search(rb"\(kvapp-log\) [RD]", file.read()):
-                        return True
+            for pid in [self.process.pid, *self.children().values()]:
+                for path in glob.glob("/proc/%d/task/*/stat" % pid):
+                    with contextlib.suppress(OSError), open(path, "rb") as file:
+                        if re.search(rb"\(kvapp-log\) [RD]", file.read()):
+                            return True
         return False
 
     def log(self):
@@ -253,10 +292,10 @@ class Server:
             return file.read()
 
     def resident_kib(self):
-        return resident_kib_of(self.process)
+        return resident_kib_of(self)
 
     def cpu_seconds(self):
-        return cpu_seconds_of(self.process)
+        return cpu_seconds_of(self)
 
 
 def resident_kib_of(process):

@@ -27,6 +27,7 @@ from workstation import start_and_wait
 HOSTS = [f"db{number}" for number in range(1, 7)]
 ALIASES = {"db4": "new", "db5": "old hosted"}  # The manual has Redis and etcd on these.
 WAIT_S = 60
+START = "kvapp server --config kvapp.conf"
 HEALTHY = "OK, the cluster serves reads and writes\n"
 PROTECTIONS = " --tls-clients required --audit audit.log --etcd-port 2379 --http-host 0.0.0.0"
 SCP = '#!/bin/sh\nexec cp -p "$2" "$HOSTS/${3%%:*}/${3#*:}"\n'
@@ -114,7 +115,7 @@ class Site(Shell):
         write_script(self.root / "bin/ssh", SSH)
         self.variables.update(PATH=f"{self.root}/bin:{os.environ['PATH']}", HOSTS=str(self.root))
         usual, *steps, user = commands_of("GETTING-STARTED.md", "A secure cluster")
-        expect_equal([step.split()[0] for step in steps], ["scp"] * 3 + ["kvapp"], "the steps")
+        expect_equal([step.split()[0] for step in steps], ["ssh"] * 3 + ["kvapp"], "the steps")
         options += " " + shlex.join(["--io", env.io] + env.threads + ELECTIONS + SMALL_SEGMENTS)
         self.expect_printed(steps + [user], self.paste(f"{init or usual} {options}"))
         for step in [*steps, *more_steps]:
@@ -133,11 +134,19 @@ class Site(Shell):
             while self.copied:
                 self.start(self.copied.pop(0), command)
             return ""
-        if command.startswith("scp "):
-            self.copied.append(command.split()[-1].split(":")[0])
+        if found := re.match(r"scp .* (\w+):|ssh (\w+) kvapp join", command):
+            self.copied.append(found[1] or found[2])
         return super().paste(command, where)
 
-    def start(self, host: str, command: str) -> None:
+    def join(self, output: str) -> list[str]:
+        """Enrolls and starts the machines that a command has printed. Returns their hosts."""
+        commands = re.findall(r"^    (ssh (\w+) kvapp join .*)", output, re.MULTILINE)
+        for command, _ in commands:
+            self.paste(command)
+        self.paste(START)
+        return [host for _, host in commands]
+
+    def start(self, host: str, command: str = START) -> None:
         write_script(self.root / "bin" / host,
                      ON_HOST.format(home=self.root / host, host=host, binary=self.env.binary))
         server = Server(str(self.root / "bin" / host), len(self.env.servers) + 1, 8080,
@@ -147,11 +156,14 @@ class Site(Shell):
         self.servers[host] = server
 
     def install(self, output: str) -> None:
-        """Follows the instructions of a renewal."""
+        """Follows the instructions that give every running machine a new key."""
         commands = re.findall(r"^    (ssh (\w+) .*)", output, re.MULTILINE)
         expect_equal([host for _, host in commands], self.running(), "hosts in the instructions")
         for command, _ in commands:
             self.paste(command)
+        self.wait_for_authorities()
+
+    def wait_for_authorities(self) -> None:
         count = len(set((self.directory / "certs/ca.pem").read_bytes().split(b"-----BEGIN")[1:]))
         wait_until(lambda: self.attempt("kvapp client --timeout 2s kv.trusted")[1].count("(key ")
                    == count, WAIT_S, "all servers trust the CAs in ca.pem")
@@ -291,12 +303,12 @@ class Load:
         expect_equal(self.errors, [], "failed requests")
 
 
-def wait_for_new_certificates(site: Site) -> None:
-    for host in site.running():
-        wanted = ssl.PEM_cert_to_DER_cert(
-            (site.directory / f"certs/server-{host}.pem").read_text(encoding="ascii"))
+def certificate_of(site: Site, host: str) -> bytes:
+    with resp.Connection(f"{host}:9080", WAIT_S, tls=site.tls("app")) as connection:
+        return bytes(connection.socket.getpeercert(True))
 
-        def serves_it(host: str = host, wanted: bytes = wanted) -> bool:
-            with resp.Connection(f"{host}:9080", WAIT_S, tls=site.tls("app")) as connection:
-                return bool(connection.socket.getpeercert(True) == wanted)
-        wait_until(serves_it, WAIT_S, f"{host} has its new certificate")
+
+def wait_for_new_certificates(site: Site, old: dict[str, bytes]) -> None:
+    """`old` has the earlier certificate of each host."""
+    wait_until(lambda: all(certificate_of(site, host) != old[host] for host in old), WAIT_S,
+               "all hosts serve new certificates")

@@ -94,4 +94,6 @@ class Terminal:
         return (self.directory / name).read_text(encoding="utf-8")
 
     def contents(self) -> dict[Path, bytes]:
-        return {path: path.read_bytes() for path in self.directory.rglob("*") if path.is_file()}
+        """The files that tools write, without the state of the machines that run from here."""
+        return {path: path.read_bytes() for path in self.directory.rglob("*")
+                if path.is_file() and ".conf." not in path.name}
