@@ -219,6 +219,7 @@ tools_sources = files(
     'shell/example_program.c',
     'shell/keyspace/keyspace.c',
     'shell/line.c',
+    'shell/machine_list.c',
     'shell/machines.c',
     'shell/member_output.c',
     'shell/new_member.c',

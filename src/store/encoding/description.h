@@ -87,6 +87,13 @@ bool description_find_machine(struct slice description, const char *name,
  * placement. */
 bool description_find_placement(struct slice description, struct placement *member);
 
+/* Whether a machine that has joined still lacks its recorded certificate, or the CAs. */
+static inline bool machine_is_behind(struct slice description, const struct machine_record *record)
+{
+    return record->has_reported && record->certificate.size > 0 &&
+           record->installed < record->version + description_authorities(description).version;
+}
+
 static inline struct slice machine_record_key(const struct machine_record *record)
 {
     return slice_of(record->keys.data, KEY_HASH_SIZE);

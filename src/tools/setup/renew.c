@@ -191,13 +191,11 @@ static void renew_machine(struct renewal *renewal, const struct machine_record *
 static size_t list_lagging(const struct renewal *renewal, struct buf *names)
 {
     const struct slice description = buf_slice(&renewal->description);
-    const uint64_t authorities = description_authorities(description).version;
     struct machine_record record;
     size_t count = 0;
     buf_clear(names);
     for (struct reader items = reader_of(description); description_next_machine(&items, &record);) {
-        if (record.has_reported && record.certificate.size > 0 &&
-            record.installed < record.version + authorities) {
+        if (machine_is_behind(description, &record)) {
             buf_print(names, "%s%s", count++ == 0 ? "" : ", ", record.name);
         }
     }

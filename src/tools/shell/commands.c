@@ -401,11 +401,17 @@ static const struct cli_command own_commands[] = {
         .run = commands_login_run,
     },
     {
+        .name = "machines",
+        .arguments = "",
+        .help = "Show the enrolled machines, and when their certificates expire",
+        .run = machines_run_list,
+    },
+    {
         .name = "revoke",
         .arguments = "user NAME|server ID|server HOST|file CERTIFICATE|reapply",
         .help = "Revoke a leaked key, and close its connections at every member",
         .details = "    revoke user NAME          revokes all of a user's certificates\n"
-                   "    revoke server ID|HOST     revokes the certificate of a server's machine\n"
+                   "    revoke server ID|HOST     revokes all keys of a machine\n"
                    "    revoke file CERTIFICATE   revokes any certificate, also of your own CA\n"
                    "    revoke reapply            repeats what revoked.txt and withdrawn.txt list\n"
                    "In the directory of `kvapp init`, the first two also issue a new key. A "

@@ -61,6 +61,10 @@ enum exit_status commands_users_run(struct cli *cli, const struct cli_call *call
 /* Finds out whether the user exists, or prints an error. */
 enum exit_status commands_users_find(struct cli *cli, struct slice user, bool *ret_exists);
 
+/* ---- machine_list.c ---- */
+
+enum exit_status machines_run_list(struct cli *cli, const struct cli_call *call);
+
 /* ---- commands_revoke.c ---- */
 
 enum exit_status commands_revoke_run(struct cli *cli, const struct cli_call *call);
