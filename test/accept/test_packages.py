@@ -150,10 +150,9 @@ def serving_from_init(options: str = "") -> Debian:
     machine: Debian = without_kvapp()
     machine.install(package("kvapp"))
     machine.write("/etc/hosts", "127.0.0.1 localhost\n127.0.0.11 db1\n")
-    advice = paste("kvapp init db1 " + options).split("package:")[1].split("container:")[0]
-    commands = root_commands_of("DEPLOYING.md", "Debian package")
-    expect_equal(re.findall(r"sudo (.*)", advice), commands, "the commands that `init` prints")
-    paste(f"cp -p {FILES}/server-1.conf kvapp.conf", *commands, "kvapp client put planet mars")
+    expect("sudo kvapp join" in paste("kvapp init db1 " + options), "`init` names the command")
+    paste(f"cp -p {FILES}/server-1.conf .", *root_commands_of("DEPLOYING.md", "Debian package"),
+          "kvapp client put planet mars")
     return machine
 
 
@@ -194,12 +193,35 @@ def the_service_runs_and_renews_with_the_file_of_init(env):
     machine = serving_from_init("--days 20")
     expect(machine.has(DATA + "/IDENTITY"), "the data is in the service's directory")
     machine.run("runuser", "-u", "kvapp-backup", "--", "test", "-r", CONFIGURATION, status=1)
-    install = re.findall(r"sudo (.*)", paste("kvapp cert --renew"))[0]
-    paste(f"{install} < {FILES}/server-1.conf")
-    wait_until(lambda: "Nothing to do" in paste("kvapp cert --renew"), 20, "the new certificate")
+    expect("renewed" in paste("kvapp cert --renew"), "the certificate is renewed")
+    expect("Nothing to do" in paste("kvapp cert --renew"), "nothing is left to renew")
+    expect_equal(paste("kvapp client health"), "OK, the cluster serves reads and writes", "health")
+    paste(f"cmp server-1.conf {CONFIGURATION}")
     machine.run("systemctl", "reload", "kvapp")
     password = paste(f"kvapp reset-admin --config {CONFIGURATION} 2>/dev/null")
     expect_equal(paste(f"KVAPP_PASSWORD={password} kvapp client get planet"), "mars", "the key")
+    machine.run("systemctl", "disable", "--now", "kvapp")
+    without_kvapp()
+
+
+@case(timeout=900)
+def the_service_runs_the_shards_of_a_split(env: Environment) -> None:
+    del env
+    machine = serving_from_init()
+    service = process_of(machine, "kvapp")
+    paste("kvapp client config set check-slots enforce", "kvapp client shard split 0 db1 --yes",
+          "kvapp client put a 1", "kvapp client put b 2")
+
+    def expect_shards(when: str) -> None:
+        wait_until(lambda: re.findall(r"shard (\d): node \d+ is the leader", machine.run(
+            "systemctl", "show", "--property=StatusText", "kvapp")) == ["0", "1"], 30, when)
+        expect_equal(paste("kvapp client get a", "kvapp client get b").split(), ["1", "2"], when)
+    expect_shards("after the split")
+    paste("pkill -KILL -x kvapp-shard-1", "pkill -KILL -x kvapp-agent", "systemctl reload kvapp")
+    expect_shards("after a crash")
+    expect_equal(process_of(machine, "kvapp"), service, "the service's main process")
+    paste("systemctl restart kvapp", f"cmp server-1.conf {CONFIGURATION}")
+    expect_shards("after a restart")
     machine.run("systemctl", "disable", "--now", "kvapp")
     without_kvapp()
 
