@@ -13,11 +13,12 @@ const struct subcommand subcommand_table[] = {
             "SIGHUP makes it reload its configuration file, if it has one (--config). It ignores\n"
             "SIGUSR1 and SIGUSR2, and keeps running when its terminal closes.\n"
             "\n"
-            "If the file has [shard N] sections, it runs one process for each, divides the\n"
-            "memory among them, and restarts those that crash. --shard N runs only one.\n"
+            "With a machine's file from `kvapp init` or `kvapp client`, it runs one process for\n"
+            "each member that the cluster assigns to the machine, divides the memory among them,\n"
+            "and restarts those that crash. --shard N runs only one.\n"
             "\n"
-            "Exit status: 0 after SIGTERM or SIGINT, or when the server was removed from the\n"
-            "cluster; 1 after a failure; 2 if an option is invalid.\n",
+            "Exit status: 0 after SIGTERM or SIGINT, or when a server without such a file was\n"
+            "removed from the cluster; 1 after a failure; 2 if an option is invalid.\n",
     },
     {
         .owner = OWNER_CLIENT,

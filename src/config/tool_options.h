@@ -157,8 +157,8 @@ OPTION(DIR, "dir", OPTION_PATH, "DIR", OWNER_CERT | OWNER_INIT,
                   "tools find them.")
 
 OPTION(RENEW, "renew", OPTION_FLAG, NULL, OWNER_CERT,
-    .help = "Renew all certificates that expire within 60 days, update the files of `kvapp init`, "
-            "and list what remains to be done.")
+    .help = "Renew all certificates that expire within 60 days. The machines of a cluster "
+            "from `kvapp init` get theirs, and the CAs in ca.pem, through that cluster.")
 
 OPTION(DROP_OLD_CA, "drop-old-ca", OPTION_FLAG, NULL, OWNER_CERT,
     .help = "As --renew, and keep only the first CA in ca.pem, the one that signs. This ends a "
@@ -182,7 +182,7 @@ OPTION(EXPORT, "export", OPTION_FLAG, NULL, OWNER_RESET_ADMIN,
 
 OPTION(INSTALL, "install", OPTION_PATH, "FILE", OWNER_CERT,
     .help = "On a server, replace the certificates in this configuration file with those of the "
-            "renewed file on standard input. Its options stay as they are.")
+            "file on standard input, as after `revoke server`. Its options stay as they are.")
 
 OPTION(USER, "user", OPTION_TEXT, "NAME", OWNERS_CONNECTED | OWNER_CERT,
     .environment = "KVAPP_USER", .gathered = OWNER_CERT,
