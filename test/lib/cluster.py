@@ -18,7 +18,6 @@ import json
 import os
 import random
 import re
-import select
 import shutil
 import signal
 import socket
@@ -85,6 +84,15 @@ def handles(process, number):
     # While a process starts a thread it briefly blocks all signals, even SIGURG.
     return any(int(mask, 16) >> (number - 1) & 1 and not int(mask, 16) >> (signal.SIGURG - 1) & 1
                for mask in masks)
+
+
+def is_alive(pid: int) -> bool:
+    """A zombie without other threads has closed its files."""
+    try:
+        status = Path(f"/proc/{pid}/status").read_bytes()
+    except OSError:
+        return False
+    return not re.search(rb"(?s)\nState:\s+Z.*\nThreads:\s+1\n", status)
 
 
 def uring_is_allowed():
@@ -206,18 +214,12 @@ class Server:
     def kill(self):
         """kill -9, as by a power cut. A supervisor's children die with it, a moment later."""
         self.expected_end = True
-        with contextlib.ExitStack() as stack:
-            children = []
-            for pid in self.children().values():
-                with contextlib.suppress(ProcessLookupError):
-                    children.append(os.pidfd_open(pid))
-                    stack.callback(os.close, children[-1])
-            self.process.kill()
-            self.process.wait()
-            for child in children:
-                exited = select.poll()
-                exited.register(child, select.POLLIN)
-                exited.poll(30_000)
+        children = self.children().values()
+        self.process.kill()
+        self.process.wait()
+        deadline = time.monotonic() + 30
+        while any(map(is_alive, children)) and time.monotonic() < deadline:
+            time.sleep(0.005)
 
     def signal_children(self, number: int) -> None:
         for pid in self.children().values():
