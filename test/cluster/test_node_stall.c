@@ -138,6 +138,20 @@ static bool all_have_applied(struct scene *scene)
     return all;
 }
 
+static bool all_have_applied_all(struct scene *scene)
+{
+    uint64_t last = 0;
+    for (size_t i = 0; i < SERVERS; i++) {
+        const uint64_t index = kvapp_node_last_index(scene->servers[i].node);
+        last = index > last ? index : last;
+    }
+    bool all = true;
+    for (size_t i = 0; i < SERVERS; i++) {
+        all = all && kvapp_node_applied_index(scene->servers[i].node) == last;
+    }
+    return all;
+}
+
 static bool leader_has_committed(struct scene *scene)
 {
     const struct server *leader = leader_of(scene);
@@ -215,6 +229,7 @@ static void restart_all(struct scene *scene)
 static struct server *stalled_leader(struct scene *scene)
 {
     begin(scene);
+    assert_true(run_until(scene, all_have_applied_all));
     restart_all(scene);
     scene->stall_reads = true;
     assert_true(run_until(scene, leader_has_committed));
@@ -437,20 +452,6 @@ static void a_leader_that_cannot_read_uncommitted_entries_steps_down(void **stat
 }
 
 /* ---- commands that take many turns, or more memory than there is ---- */
-
-static bool all_have_applied_all(struct scene *scene)
-{
-    uint64_t last = 0;
-    for (size_t i = 0; i < SERVERS; i++) {
-        const uint64_t index = kvapp_node_last_index(scene->servers[i].node);
-        last = index > last ? index : last;
-    }
-    bool all = true;
-    for (size_t i = 0; i < SERVERS; i++) {
-        all = all && kvapp_node_applied_index(scene->servers[i].node) == last;
-    }
-    return all;
-}
 
 static void assert_equal_states(const struct scene *scene)
 {
