@@ -2,8 +2,8 @@
  * Keeps the log, and therefore elections and reads, working when the disk is full. Also rejects
  * writes when memory is short (memory/account.h).
  *
- * The disk counts as full when the log cannot get its next segment (storage_is_full). The present
- * segment still has room, which must last until the disk has space:
+ * The disk counts as full when the data has outgrown it (small_disk.h), or the log cannot get its
+ * next segment (storage_is_full). The present segment's room must then last until there is space:
  *
  *     room │ deletes and other writes that need no space           │ elections     │
  *          └────────────────────────────────────────────────────────┴─ the reserve ─┘
@@ -231,10 +231,11 @@ void disk_full_step(struct kvapp_node *node)
     const uint64_t now_us = io_now_us(node->io);
     /* A snapshot may make room within milliseconds, each time that the disk is full. Puts are still
      * rejected for a moment, so that clients learn how little space is left. */
-    const bool is_full =
+    const bool lacks_room =
         storage_is_full(node->core.storage) || storage_snapshot_is_missing(node->core.storage) ||
         discard_awaits_room(node) ||
         (node->disk_full->is_full && now_us - node->disk_full->since_us < FULL_MIN_US);
+    const bool is_full = lacks_room || node->small_disk->is_outgrown;
     measure(node);
     if (is_full && !node->disk_full->is_full) {
         node->disk_full->since_us = now_us;
@@ -248,7 +249,7 @@ void disk_full_step(struct kvapp_node *node)
         TRACE(&node->trace, TRACE_INFO, "disk space is available again");
     }
     node->disk_full->is_full = is_full;
-    node->disk_full->has_ignored_entries = node->disk_full->has_ignored_entries && is_full;
+    node->disk_full->has_ignored_entries = node->disk_full->has_ignored_entries && lacks_room;
     node->disk_full->quorum =
         node->core.role == RAFT_LEADER ? look_at_quorum(node) : PEER_DISK_HAS_SPACE;
     if (is_full && node_leads(node) && disk_full_has_room(node->disk_full, 0) &&

@@ -14,6 +14,7 @@ enum {
      * when free space was read. */
     GROWTH_SEGMENTS = 2,
     STATE_PARTS = 3,
+    ALIKE_PARTS = 32, /* The capacities of identical disks may differ by this part. */
     STATE_MIN = 1024 * 1024,
     RISE_PARTS = 8,         /* A limit that rises by more than this part is reported immediately. */
     COPY_BYTES_PER_US = 32, /* a typical speed for taking a snapshot and then sending it */
@@ -41,16 +42,21 @@ uint64_t small_disk_snapshot_size(const struct kvapp_node *node)
     return least(state, disk->newest_size + changes);
 }
 
-uint64_t small_disk_needed(const struct kvapp_node *node)
-{
-    return 2 * small_disk_snapshot_size(node) + SPARE_SEGMENTS * node->options.segment_size;
-}
-
 static uint64_t own_files_size(const struct kvapp_node *node, const struct storage_stats *stats)
 {
     const struct small_disk *disk = node->small_disk;
     return stats->segment_count * node->options.segment_size + disk->newest_size +
            disk->older_size + storage_snapshot_kept_size(node->core.storage);
+}
+
+uint64_t small_disk_needed(const struct kvapp_node *node)
+{
+    const struct small_disk *disk = node->small_disk;
+    struct storage_stats stats;
+    storage_stats(node->core.storage, &stats);
+    const uint64_t own = disk->is_known ? disk->free + own_files_size(node, &stats) : UINT64_MAX;
+    return least(2 * small_disk_snapshot_size(node) + SPARE_SEGMENTS * node->options.segment_size,
+                 own - own / ALIKE_PARTS);
 }
 
 uint64_t small_disk_read_capacity(const struct kvapp_node *node)
@@ -214,6 +220,14 @@ static void plan_snapshot(struct kvapp_node *node, const struct storage_stats *s
      * that is to spare, or there would be a snapshot for every segment. */
     disk->needs_snapshot = disk->is_short && room < needed &&
                            (is_limited || disk->log_size >= minus(room, size + margin));
+    /* Only an attempt shows how well the new data can be compressed. Data that is smaller than the
+     * spare segments is not what has filled the disk. The shares of other servers count as free. */
+    disk->is_last_try = disk->is_known && !disk->keeps_room && !node->config.is_witness &&
+                        size > SPARE_SEGMENTS * segment &&
+                        disk->free < io_disk_share(node->io, size - disk->older_size);
+    disk->is_outgrown =
+        disk->is_last_try && (disk->is_outgrown || snapshot_has_failed(node->snapshot));
+    disk->needs_snapshot |= disk->is_last_try;
     storage_snapshot_keep_one(node->core.storage, disk->is_short);
 }
 
@@ -276,8 +290,9 @@ void small_disk_step(struct kvapp_node *node)
     }
     disk->copy_us = 0;
     /* Pause only during a snapshot or a log write; otherwise no event would resume the log. */
-    disk->pauses_log = (!is_idle || stats.unwritten_bytes > 0) && disk->keeps_room &&
-                       log_headroom(node, &stats) == 0;
+    disk->pauses_log =
+        (!is_idle && disk->is_last_try) || ((!is_idle || stats.unwritten_bytes > 0) &&
+                                            disk->keeps_room && log_headroom(node, &stats) == 0);
 }
 
 bool small_disk_lacks_space(const struct kvapp_node *node)

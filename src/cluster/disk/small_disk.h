@@ -8,6 +8,9 @@
  * it would use the space that the next snapshot needs. If that space is gone already, a follower
  * makes room (snapshots/discard.h).
  *
+ * A store whose snapshot does not fit has outgrown its disk, which then counts as full although the
+ * log could use the rest. That space lets deletes or a split shrink it to a snapshot that fits.
+ *
  * A cache also limits its keys to a third of the space beyond three segments. The server reports
  * that to the leader like a memory limit (memory/account.h), and the leader evicts keys.
  */
@@ -41,6 +44,8 @@ struct small_disk {
     bool keeps_room;       /* There is room for a snapshot, and the log must leave it free. */
     bool is_short;         /* The next snapshot may not fit beside two older ones. */
     bool needs_snapshot;   /* Soon the next snapshot will not fit even beside one older one. */
+    bool is_last_try;      /* By the estimate, the next snapshot does not fit at all. */
+    bool is_outgrown;      /* An attempt has confirmed that. */
     bool pauses_log;
     bool has_warned;
 };
@@ -54,7 +59,8 @@ bool small_disk_read(const struct kvapp_node *node, uint64_t *ret_free);
 /* Estimates the size of the next snapshot, erring on the high side. */
 uint64_t small_disk_snapshot_size(const struct kvapp_node *node);
 
-/* Returns the disk space that a copy of this server needs: two snapshots, and spare segments. */
+/* Returns the disk space that a copy of this server needs: two snapshots and spare segments, but no
+ * more than this server has. Otherwise a full disk could not be split onto identical ones. */
 uint64_t small_disk_needed(const struct kvapp_node *node);
 
 /* Reads the free bytes, and adds those of the log and the snapshots. Returns 0 if unknown. */

@@ -173,8 +173,11 @@ void discard_step(struct kvapp_node *node)
     }
     const bool needs_leader =
         node->config.is_witness || small_disk_snapshot_size(node) > discard->room;
-    if (size <= free + small_disk_older_size(node->small_disk) || size > discard->room ||
-        !is_past(node, index) || (needs_leader && !others_have_log(node))) {
+    /* While the log has room, discarding only helps if two snapshots fit afterwards. */
+    const bool is_urgent = storage_is_full(storage) || discard_awaits_room(node);
+    if (size <= free + small_disk_older_size(node->small_disk) ||
+        (is_urgent ? size : 2 * size) > discard->room || !is_past(node, index) ||
+        (needs_leader && !others_have_log(node))) {
         return;
     }
     if (!is_dispensable(node)) {
