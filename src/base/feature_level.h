@@ -54,6 +54,7 @@ enum feature_level {
     LEVEL_OVERWRITE_EVENTS = 12, /* Servers know the event classes o and c. */
     LEVEL_SHARED_PATCHES = 12,   /* Shards copy only changes: store/slots/shared_items.h. */
     LEVEL_MACHINES = 12,         /* The cluster describes its machines: description.h. */
+    LEVEL_ROOM = 12,             /* Members tell each other about indexes and shares of machines. */
 
     LEVEL_FLOOR = 11, /* that of the last release. No server serves below it: cluster/level.h. */
     LEVEL_NEWEST = 12,

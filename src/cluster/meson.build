@@ -37,7 +37,7 @@ cluster_sources = files(
     'memory/entry_budget.c',
     'memory/eviction.c',
     'memory/holes.c',
-    'memory/key_uses.c',
+    'memory/key_uses.c', 'memory/member_sizes.c',
     'memory/refusal.c',
     'memory/reports.c',
     'peers/admission.c',

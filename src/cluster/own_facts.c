@@ -56,6 +56,7 @@ static void on_read(struct kvapp_node *node, int64_t result)
         own->state_size = facts.state_size;
         own->state_max = facts.state_max;
         own->index_memory = facts.index_memory;
+        own->share_size = facts.share_size;
         own_facts_revoke(own, facts.revoked);
     } else {
         TRACE(&node->trace, TRACE_WARN,
@@ -157,7 +158,7 @@ void own_facts_step(struct kvapp_node *node)
         return;
     }
     const struct facts facts = {own->state_size, own->state_max, own->index_memory,
-                                buf_slice(&own->revoked)};
+                                buf_slice(&own->revoked), own->share_size};
     facts_encode(&facts, &own->bytes);
     own->is_unsaved = false;
     io_open(node->io, then(own, on_opened_to_write), path_of(node, FACTS_WRITE_NAME).text,
@@ -191,6 +192,12 @@ void own_facts_set_sizes(struct own_facts *facts, uint64_t state_size, uint64_t 
         facts->is_unsaved || facts->state_size != state_size || facts->state_max != state_max;
     facts->state_size = state_size;
     facts->state_max = state_max;
+}
+
+void own_facts_set_share_size(struct own_facts *facts, uint64_t size)
+{
+    facts->is_unsaved = facts->is_unsaved || facts->share_size >> 20 != size >> 20;
+    facts->share_size = size;
 }
 
 void own_facts_set_index_memory(struct own_facts *facts, uint64_t size)

@@ -18,6 +18,7 @@ struct own_facts {
     uint64_t state_size; /* see struct facts */
     uint64_t state_max;
     uint64_t index_memory;
+    uint64_t share_size;
     struct buf revoked;       /* a set of base/key_hash.h */
     uint64_t revoked_version; /* grows with `revoked` */
     bool is_unsaved;
@@ -43,6 +44,7 @@ void own_facts_done(struct own_facts *facts);
 void own_facts_revoke(struct own_facts *facts, struct slice keys);
 void own_facts_set_sizes(struct own_facts *facts, uint64_t state_size, uint64_t state_max);
 void own_facts_set_index_memory(struct own_facts *facts, uint64_t size);
+void own_facts_set_share_size(struct own_facts *facts, uint64_t size);
 
 static inline bool own_facts_are_closed(const struct own_facts *facts)
 {

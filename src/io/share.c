@@ -8,6 +8,12 @@ void io_set_share(struct io *io, struct io_share share)
     io->share = share;
 }
 
+uint64_t io_memory_of_others(const struct io *io, uint64_t share_size)
+{
+    const uint64_t others = minus(io->share.memory_parts, 1);
+    return others == 0 ? 0 : others * share_size + io->share.memory_set_aside;
+}
+
 uint64_t io_disk_share(const struct io *io, uint64_t free)
 {
     return free / larger(io->share.disk_parts, 1);

@@ -18,6 +18,10 @@ struct io_share {
 
 void io_set_share(struct io *io, struct io_share share);
 
+/* Returns the memory that the machine has for other servers, if this process's share is
+ * `share_size`. Returns 0 if the memory is not divided. */
+uint64_t io_memory_of_others(const struct io *io, uint64_t share_size);
+
 /* Returns this process's part of a disk's free bytes. */
 uint64_t io_disk_share(const struct io *io, uint64_t free);
 

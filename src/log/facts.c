@@ -13,7 +13,7 @@ void facts_encode(const struct facts *facts, struct buf *out)
     buf_put_u64(out, facts->state_size);
     buf_put_u64(out, facts->state_max);
     buf_put_u64(out, facts->index_memory);
-    buf_put_u32(out, 0);
+    buf_put_u32(out, (uint32_t)(facts->share_size >> 20));
     buf_put_sized(out, facts->revoked);
     put_u64(out->data + begin - CHECKSUM_SIZE, hash_bytes(out->data + begin, out->size - begin));
 }
@@ -27,7 +27,7 @@ int facts_decode(struct slice file, struct facts *ret_facts)
     facts.state_size = reader_u64(&reader);
     facts.state_max = reader_u64(&reader);
     facts.index_memory = reader_u64(&reader);
-    (void)reader_u32(&reader);
+    facts.share_size = (uint64_t)reader_u32(&reader) << 20;
     facts.revoked = reader_sized(&reader);
     if (reader.failed || facts.revoked.size % KEY_HASH_SIZE != 0 ||
         checksum !=

@@ -3,7 +3,7 @@
  * replaced as a whole, and is optional, since the cluster tells a server most of it again.
  *
  *     checksum of the rest (u64) │ version (u32) │ state_size │ state_max │ index_memory (u64) │
- *     unused (u32) │ keys, sized
+ *     share_size in MiB (u32) │ keys, sized
  */
 #ifndef LOG_FACTS_H
 #define LOG_FACTS_H
@@ -19,6 +19,7 @@ struct facts {
     uint64_t state_max;
     uint64_t index_memory; /* about what the search indexes take when they are complete */
     struct slice revoked;  /* a set of base/key_hash.h */
+    uint64_t share_size;   /* see struct copy_response; whole MiB */
 };
 
 void facts_encode(const struct facts *facts, struct buf *out);

@@ -119,6 +119,8 @@ struct storage_snapshot_read {
 
 /* Reads the next chunk. The first call chooses the newest snapshot. */
 void storage_snapshot_read_next(struct storage *storage, struct storage_snapshot_read *read);
+/* Ends the reading between two chunks, without a callback. */
+void storage_snapshot_read_stop(struct storage_snapshot_read *read);
 
 /* ---- reading the file, for transfers and backups ---- */
 

@@ -28,13 +28,19 @@ static void reader_free(struct snapshot_work *work)
     free(reader);
 }
 
+void storage_snapshot_read_stop(struct storage_snapshot_read *owner)
+{
+    struct snapshot_reader *reader = owner->backend;
+    owner->backend = NULL;
+    owner->meta.membership = (struct slice){0};
+    snapshot_work_end(&reader->work);
+}
+
 /* Ends the work with the last callback. */
 static void end(struct snapshot_reader *reader, int err, const char *sentence)
 {
     struct storage_snapshot_read *owner = reader->owner;
-    owner->backend = NULL;
-    owner->meta.membership = (struct slice){0};
-    snapshot_work_end(&reader->work);
+    storage_snapshot_read_stop(owner);
     owner->on_done(owner, err, (struct slice){0}, sentence);
 }
 

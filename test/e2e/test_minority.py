@@ -16,6 +16,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import resp
 from cluster import Cluster, Environment, Server, members, voters
+from control_group import container
 from small_disk import fill, frozen, make_room, own_volumes, small_disk
 from store import VALUE_SIZE, VALUES_PER_MIB, Store
 from tap import case, expect, expect_equal, release_of, run, wait_until
@@ -231,6 +232,75 @@ def a_learner_as_large_as_the_voters_joins_a_full_cluster(env: Environment) -> N
     new.start()
     wait_until(lambda: voters(env, cluster) == [1, 2, 3, 4], WAIT_S, "its promotion")
     expect("has memory for only" not in new.log(), "it has never seemed too small")
+
+
+@case(timeout=120)
+def a_learner_needs_room_for_the_indexes(env: Environment) -> None:
+    cluster = env.cluster(1, binary=release_of(env))
+    with resp.Connection(cluster.servers[0].client_address, WAIT_S) as redis:
+        redis.ask("FT.CREATE", "idx", "SCHEMA", "text", "TEXT")
+        redis.pipeline([("HSET", number, "text", os.urandom(400).hex(" ", 4))
+                        for number in range(3000)])
+    new = env.joiner(cluster, 2)
+    new.binary = release_of(env)
+    env.client(cluster, "member", "add", f"2={new.address}")
+    new.start("--memory-max", "28M")
+    wait_until(lambda: "with its indexes" in health(env, cluster), WAIT_S, "the problem")
+    expect_equal(voters(env, cluster), [1], "the voters")
+    new.terminate()
+    new.start("--memory-max", "96M")
+    wait_until(lambda: voters(env, cluster) == [1, 2], WAIT_S, "its promotion")
+
+
+def outgrow_small_voter(env: Environment, *options: str, has_witness: bool,
+                        compacts: bool = False) -> tuple[Cluster, Store]:
+    """Restarts the second server after the data has grown beyond its memory."""
+    make = env.witness_cluster if has_witness else env.cluster
+    cluster = make(binary=release_of(env), arguments=[*OPTIONS, *options], start=False)
+    small, store = cluster.servers[1], Store(cluster, 90)
+    env.after_servers.enter_context(container(small, 80))
+    cluster.start()
+    lead_with_first(env, cluster)
+    store.write(10)
+    small.kill()
+    store.write(1)
+    time.sleep(11)  # The leader forgets the member's limit.
+    store.write(79)
+    expect_equal(key_count(cluster), 90 * VALUES_PER_MIB, "the keys without the small server")
+    if compacts:
+        env.client(cluster, "snapshot", "compact", timeout=WAIT_S)
+    small.start()
+    return cluster, store
+
+
+def expect_small_voter_leads(env: Environment, cluster: Cluster) -> None:
+    cluster.wait_equal(WAIT_S)
+    expect_equal(env.client(cluster, "leader", "transfer", "2").returncode, 0, "the transfer")
+    keys = resp.ask(cluster.servers[1].client_address, "DBSIZE")
+    expect(keys >= 20 * VALUES_PER_MIB, "it has too few keys", keys)
+
+
+@case(timeout=120)
+def a_small_voter_skips_the_log_of_a_cache_that_has_outgrown_it(env: Environment) -> None:
+    cluster, _ = outgrow_small_voter(env, *CACHE, has_witness=True)
+    cluster.servers[2].kill()  # The evictions then need the small voter for their quorum.
+    expect_small_voter_leads(env, cluster)
+
+
+@case(timeout=120)
+def a_small_voter_gives_up_the_snapshot_of_a_cache_that_has_outgrown_it(env: Environment) -> None:
+    cluster, _ = outgrow_small_voter(env, *CACHE, has_witness=False, compacts=True)
+    expect_small_voter_leads(env, cluster)
+    expect("not enough memory to load" in cluster.servers[1].log(), "the first snapshot has fitted")
+
+
+@case(timeout=120)
+def a_small_voter_catches_up_with_a_store_once_keys_are_deleted(env: Environment) -> None:
+    cluster, store = outgrow_small_voter(env, has_witness=False)
+    wait_until(lambda: "too_small" in health(env, cluster), WAIT_S, "the problem")
+    shrink(store, 20)
+    expect_small_voter_leads(env, cluster)
+    store.check()
 
 
 @case(timeout=90)

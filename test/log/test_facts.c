@@ -22,6 +22,7 @@ static struct buf file_with(size_t revoked_size)
         .state_max = 2000,
         .index_memory = 3000,
         .revoked = buf_slice(&revoked),
+        .share_size = 96 << 20,
     };
     struct buf file = {0};
     facts_encode(&facts, &file);
@@ -46,6 +47,7 @@ static void facts_are_decoded_as_they_were_encoded(void **state)
     assert_int_equal(facts.state_size, 1000);
     assert_int_equal(facts.state_max, 2000);
     assert_int_equal(facts.index_memory, 3000);
+    assert_int_equal(facts.share_size, 96 << 20);
     assert_int_equal(facts.revoked.size, 2 * KEY_HASH_SIZE);
     assert_int_equal(facts.revoked.data[0], 1);
     assert_int_equal(facts.revoked.data[KEY_HASH_SIZE], 2);

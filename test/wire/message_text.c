@@ -655,6 +655,10 @@ static void copy_text(const struct message *message, struct buf *out)
     if (message->kind == MESSAGE_COPY_REQUEST) {
         NUMBER(&message->copy, index);
         NUMBER(&message->copy, is_urgent);
+        if (message->copy.share_size != 0) {
+            NUMBER(&message->copy, share_size);
+            NUMBER(&message->copy, limits_cache);
+        }
     } else {
         NUMBER(&message->copy_answer, state_size);
         NUMBER(&message->copy_answer, is_cache);
@@ -666,6 +670,10 @@ static void copy_text(const struct message *message, struct buf *out)
         NUMBER(&message->copy_answer, peak_size);
         NUMBER(&message->copy_answer, state_max);
         NUMBER(&message->copy_answer, stored_index);
+        if ((message->copy_answer.index_size | message->copy_answer.share_size) != 0) {
+            NUMBER(&message->copy_answer, index_size);
+            NUMBER(&message->copy_answer, share_size);
+        }
     }
 }
 

@@ -212,6 +212,14 @@ static void any_port(struct prng *prng, char ret_address[ADDRESS_SIZE_MAX])
                    (unsigned)prng_between(prng, 1, 65535));
 }
 
+static void any_copy_request(struct prng *prng, struct copy_request *request)
+{
+    request->index = any_u64(prng);
+    request->is_urgent = any_bool(prng) && request->index != 0;
+    request->share_size = any_bool(prng) ? any_u64(prng) : 0;
+    request->limits_cache = any_bool(prng) && request->share_size != 0;
+}
+
 static void any_copy_response(struct prng *prng, struct copy_response *response)
 {
     response->state_size = any_u64(prng);
@@ -224,6 +232,8 @@ static void any_copy_response(struct prng *prng, struct copy_response *response)
         response->peak_size = any_u64(prng);
         response->state_max = any_u64(prng);
         response->stored_index = any_u64(prng);
+        response->index_size = any_bool(prng) ? any_u64(prng) : 0;
+        response->share_size = any_bool(prng) ? any_u64(prng) : 0;
     }
 }
 
@@ -807,8 +817,7 @@ static void any_newest(struct prng *prng, struct buf *arena, struct message *mes
         any_protections(prng, arena, &message->protections);
         return;
     case MESSAGE_COPY_REQUEST:
-        message->copy.index = any_u64(prng);
-        message->copy.is_urgent = any_bool(prng) && message->copy.index != 0;
+        any_copy_request(prng, &message->copy);
         return;
     case MESSAGE_COPY_RESPONSE:
         any_copy_response(prng, &message->copy_answer);

@@ -594,15 +594,21 @@ static void record_snapshot(struct buf *out)
     message.protections.at[0] =
         (struct peer_protection){slice_of_string("tls"), slice_of_string("require")};
     record(out, "protections", "a server requires TLS", &message);
-    message = (struct message){.kind = MESSAGE_COPY_REQUEST, .copy = {1000, true}};
+    message =
+        (struct message){.kind = MESSAGE_COPY_REQUEST, .copy = {.index = 1000, .is_urgent = true}};
     record(out, "copy_request", "a witness urgently needs a snapshot with entry 1000", &message);
+    message.copy = (struct copy_request){.share_size = 1 << 30, .limits_cache = true};
+    record(out, "copy_request_share", "a cache must fit a member's share of 1 GiB", &message);
     message = (struct message){
         .kind = MESSAGE_COPY_RESPONSE,
         .copy_answer = {.state_size = 4096, .is_cache = false, .is_blocked = true}};
     record(out, "copy_response", "the state takes 4 KiB, and the snapshot is coming", &message);
     message.copy_answer =
-        (struct copy_response){4096, false, false, true, true, 1024, 8192, 65536, 1000};
+        (struct copy_response){4096, false, false, true, true, 1024, 8192, 65536, 1000, 0, 0};
     record(out, "copy_response_limits", "to a learner; the other voters have entry 1000", &message);
+    message.copy_answer.index_size = 2048;
+    message.copy_answer.share_size = 1 << 30;
+    record(out, "copy_response_room", "with indexes, and a voter that has a share", &message);
     message = (struct message){.kind = MESSAGE_OBSTACLE_NOTICE};
     message.obstacle = (struct obstacle_notice){true, slice_of_string("node 3 has a full disk")};
     record(out, "obstacle_notice", "the leader commits nothing", &message);

@@ -15,6 +15,7 @@
 #include "cluster/propose/user_changes.h"
 #include "cluster/quarantine/quarantine.h"
 #include "cluster/reads/reads.h"
+#include "cluster/snapshots/catch_up.h"
 #include "cluster/snapshots/snapshots.h"
 #include "cluster/waits/waits.h"
 #include "cluster/writes/pending_writes.h"
@@ -337,6 +338,21 @@ static bool adopt_entries(struct kvapp_node *node)
     return true;
 }
 
+/* Whether the first of the encoded entries has to wait for memory before it begins. */
+static bool awaits_memory(struct kvapp_node *node, struct slice encoded, bool is_own)
+{
+    struct memory_account *memory = &node->memory;
+    if (!is_own) {
+        (void)memory_pressure(memory); /* takes a reading if the last one is outdated */
+        if (memory_is_overfull(memory) &&
+            catch_up_stops_before(node, get_u64(encoded.data + ENTRY_TIME_OFFSET))) {
+            return true;
+        }
+    }
+    return memory_has_holes(memory) &&
+           memory_awaits_compaction(memory, is_own ? slice_of(NULL, 0) : first_command(encoded));
+}
+
 static bool is_held_by_query(const struct state_machine *machine)
 {
     const enum state_call call = state_machine_paused_call(machine);
@@ -375,10 +391,7 @@ void apply_committed(struct kvapp_node *node)
         if (adopt_entries(node)) {
             continue;
         }
-        if (!next_entry(node, &encoded) ||
-            (memory_has_holes(&node->memory) &&
-             memory_awaits_compaction(&node->memory,
-                                      are_own ? slice_of(NULL, 0) : first_command(encoded)))) {
+        if (!next_entry(node, &encoded) || awaits_memory(node, encoded, are_own)) {
             return;
         }
         if (n > 0 && must_begin_turn(first_command(encoded))) {

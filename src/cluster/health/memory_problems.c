@@ -47,22 +47,6 @@ static void check_memory(const struct kvapp_node *node, struct health *health)
     }
 }
 
-/* Returns the smallest capacity of the data voters other than `id`; 0: there are none. */
-static uint64_t capacity_of_others(const struct kvapp_node *node, uint64_t id)
-{
-    const struct raft_membership *membership = newest_members(node);
-    uint64_t capacity = 0;
-    for (size_t i = 0; i < membership->count; i++) {
-        const uint64_t other = membership->members[i].id;
-        const uint64_t own =
-            memory_reports_state_max(memory_reports(&node->memory), io_now_us(node->io), other);
-        if (membership->members[i].voter && other != id && own != UINT64_MAX) {
-            capacity = capacity == 0 ? own : least(capacity, own);
-        }
-    }
-    return capacity;
-}
-
 /* A cache whose members are all full is healthy. */
 static void check_evictions(const struct kvapp_node *node, struct health *health)
 {
@@ -73,13 +57,13 @@ static void check_evictions(const struct kvapp_node *node, struct health *health
     if (evicted_ms == 0 || shared_now_ms(&node->shared) > evicted_ms + EVICTED_MS) {
         return;
     }
-    const uint64_t others = capacity_of_others(node, nearest->id);
+    const uint64_t others = memory_reports_max_of_others(node, nearest->id);
     if (nearest->memory.kind == PEER_MEMORY_DISK) {
         health_add(health, HEALTH_EARLY_EVICTION, nearest->id,
                    "keys are evicted before memory is full, because a majority of the disks, such "
                    "as that of node %" PRIu64 ", has room for snapshots of only %s: add disk space",
                    nearest->id, number_describe_size(nearest->memory.state_max, size));
-    } else if (nearest->memory.state_max < others / 2) {
+    } else if (others != UINT64_MAX && nearest->memory.state_max < others / 2) {
         health_add(health, HEALTH_EARLY_EVICTION, nearest->id,
                    "keys are evicted because node %" PRIu64
                    " has memory for only %s of data, while the other members have room for %s: "

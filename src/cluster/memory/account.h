@@ -113,6 +113,7 @@ struct memory_account {
     uint64_t exhausted_weight; /* of the state when any member became exhausted; 0: none is */
     uint64_t report_us;        /* when the next report is due */
     struct memory_reports members;
+    uint64_t absent_share; /* leader: the share of a missing member, if that limits the state */
 
     /* Allowances, derived from the reading and the report: */
     /* The largest request or transaction that this server may buffer whole. In a cache, the limit
@@ -205,6 +206,12 @@ static inline uint64_t memory_critical_line(const struct memory_account *memory)
     return memory->kept / 4 * 3;
 }
 
+/* Below this amount of free memory, entries wait for whatever can release some: ceiling.h. */
+static inline uint64_t memory_high_line(const struct memory_account *memory)
+{
+    return memory->kept + memory->kept / 2;
+}
+
 /* The running entry waits for `size` bytes; 0: it has stopped waiting. */
 static inline void memory_want(struct memory_account *memory, size_t size)
 {
@@ -264,15 +271,6 @@ bool memory_report_is_due(const struct memory_account *memory, uint64_t now_us, 
 /* Call it after a member's report has changed. */
 void memory_compare_members(struct memory_account *memory);
 
-/* Returns the largest state that this server's memory holds once the server is idle. The second
- * function estimates that before there is a state. */
-uint64_t memory_capacity(const struct memory_account *memory);
-uint64_t memory_capacity_at_start(const struct kvapp_node *node);
-
-/* Whether a member with this capacity cannot hold the state. One that is about as large as the
- * voters always can, even if they are full. */
-bool memory_is_too_small(uint64_t capacity, uint64_t state_size, uint64_t voters_max);
-
 /* The part of a report that uses no other part of the node: sets `own` to the limit that
  * leaves the state the least room. */
 void memory_judge_capacity(struct memory_account *memory, const struct io_memory *system,
@@ -307,6 +305,29 @@ struct index_room memory_index_room(struct memory_account *memory);
 
 /* Whether the cluster is a cache, and has keys that its policy may evict. */
 bool memory_can_evict(const struct memory_account *memory);
+
+/* ---- member_sizes.c: members that may be too small ---- */
+
+/* Returns the largest state that this server's memory holds once the server is idle. The second
+ * function estimates that before there is a state. */
+uint64_t memory_capacity(const struct memory_account *memory);
+uint64_t memory_capacity_at_start(const struct kvapp_node *node);
+
+/* Whether a capacity is about that of the voters, which hold `indexes` beside their `voters_max`.
+ */
+bool memory_is_like_voters(uint64_t capacity, uint64_t indexes, uint64_t voters_max);
+
+/* Whether a member with this capacity cannot hold the keys and their indexes. One that is like the
+ * voters always can, even if they are full. */
+bool memory_is_too_small(uint64_t capacity, uint64_t keys, uint64_t indexes, uint64_t voters_max);
+
+/* Returns this server's share of a machine with several data members, or else 0. */
+uint64_t memory_share_of_machine(const struct memory_account *memory);
+
+/* A store cannot shrink for a member that returns. So while a voter or its successor is missing,
+ * the leader adds the smallest share of a voter to the limits for its own capacity. Every data
+ * member remembers that share in FACTS. */
+void memory_add_absent_share(struct memory_account *memory, struct io_memory *system);
 
 /* ---- holes.c: freed memory that the process still has ---- */
 
@@ -430,6 +451,32 @@ static inline uint64_t memory_of_clients(const struct memory_account *memory)
 static inline uint64_t memory_of_indexes(const struct memory_account *memory)
 {
     return memory->indexes;
+}
+
+/* The same, or their expected size while they are rebuilt. */
+static inline uint64_t memory_of_whole_indexes(const struct memory_account *memory)
+{
+    return larger(memory->indexes, memory->reserved_indexes);
+}
+
+/* Whether the state is about to reach the ceiling, and nothing is going to release memory. */
+static inline bool memory_is_overfull(const struct memory_account *memory)
+{
+    return memory->free < memory_high_line(memory) &&
+           memory->free + memory_soon_free(memory) + memory->clients.buffers <
+               memory_high_line(memory);
+}
+
+/* Returns the size to which the state can grow before its entries may have to wait. */
+static inline uint64_t memory_state_ceiling(const struct memory_account *memory)
+{
+    return memory->state + minus(memory->free, memory->kept / 2);
+}
+
+/* Whether a state of this size would leave clearly more memory free than the present one. */
+static inline bool memory_would_be_relieved(const struct memory_account *memory, uint64_t state)
+{
+    return state + memory->kept / 2 < memory->state;
 }
 
 static inline const struct peer_memory *memory_own_report(const struct memory_account *memory)

@@ -20,6 +20,7 @@
 #include "cluster/feature.h"
 #include "cluster/known_members.h"
 #include "cluster/node.h"
+#include "cluster/snapshots/catch_up.h"
 #include "cluster/snapshots/snapshots.h"
 #include "cluster/witness/witness.h"
 #include "store/large_values/uploads.h"
@@ -348,17 +349,11 @@ static uint64_t cost_of_frozen_roots(const struct memory_account *memory)
 
 /* Converts a capacity for keys and indexes to one for keys, whose size is all that the leader
  * knows. Indexes are assumed to grow and shrink with the keys. */
-static uint64_t without_indexes(const struct memory_account *memory, uint64_t capacity)
+static uint64_t without_indexes(uint64_t capacity, uint64_t keys, uint64_t indexes)
 {
-    /* Outside a cache, an index that turns out not to fit must not stop writes meanwhile. */
-    const uint64_t ignored =
-        memory->is_cache ? 0
-                         : least(memory->provisional_indexes, (SCAN_SHARES + 2) * memory->share);
-    const uint64_t indexes = memory->indexes - ignored;
     if (indexes == 0) {
         return capacity;
     }
-    const uint64_t keys = state_size(memory->node) - memory->indexes;
     /* The ratio of indexes to keys is unreliable in a nearly empty store, so dampen it. */
     const uint64_t sample = capacity > keys + indexes ? keys + capacity / 8 : keys;
     const double room = (double)capacity - (double)(keys + indexes);
@@ -377,7 +372,19 @@ static uint64_t without_reservation(const struct memory_account *memory, uint64_
 
 static uint64_t for_keys(const struct memory_account *memory, uint64_t capacity)
 {
-    return least(without_indexes(memory, capacity), without_reservation(memory, capacity));
+    const struct kvapp_node *node = memory->node;
+    /* Outside a cache, an index that turns out not to fit must not stop writes meanwhile. */
+    const uint64_t ignored =
+        memory->is_cache ? 0
+                         : least(memory->provisional_indexes, (SCAN_SHARES + 2) * memory->share);
+    const uint64_t own = least(
+        without_indexes(capacity, state_size(node) - memory->indexes, memory->indexes - ignored),
+        without_reservation(memory, capacity));
+    /* A cache also makes room for the indexes that this member has yet to build. */
+    const struct copy_response *leader = catch_up_leader(node->catch_up);
+    return leader->is_cache && !node_leads(node)
+               ? least(own, without_indexes(capacity, leader->state_size, leader->index_size))
+               : own;
 }
 
 /* A witness's memory limits nothing, so it reports only its disk. */
@@ -409,7 +416,8 @@ void memory_report_if_due(struct memory_account *memory)
     }
     memory_read(memory);
     read_max(memory);
-    const struct io_memory system = expected(memory);
+    struct io_memory system = expected(memory);
+    memory_add_absent_share(memory, &system);
     memory->report_us = now_us + MEMORY_INTERVAL_US;
     memory->used_idle = least(memory->used_idle, minus(system.used, state));
     memory->freeable = 0;
@@ -431,7 +439,7 @@ void memory_report_if_due(struct memory_account *memory)
         memory->usual_max = for_keys(memory, memory->lasting_max);
         struct peer_memory report = memory->own;
         report.state_max = for_keys(memory, report.state_max);
-        report.is_rebuilding = memory->reserved_indexes > 0;
+        report.is_rebuilding = memory->reserved_indexes > 0 || catch_up_forbids_leading(node);
         report.is_compacting = memory->needs_compaction;
         memory_reports_hear(&memory->members, now_us, node->config.id, &report);
     }
@@ -476,34 +484,6 @@ void memory_compare_members(struct memory_account *memory)
     } else if (memory->exhausted_weight == 0) {
         memory->exhausted_weight = larger(kv_weight(node_kv(node)), 1);
     }
-}
-
-/* ---- members that may be too small ---- */
-
-uint64_t memory_capacity(const struct memory_account *memory)
-{
-    const uint64_t measured = memory->measured_max;
-    return measured == UINT64_MAX ? measured
-                                  : larger(measured + memory->busy_overhead, memory->lasting_max);
-}
-
-uint64_t memory_capacity_at_start(const struct kvapp_node *node)
-{
-    struct io_memory system;
-    io_memory(node->io, &system);
-    const uint64_t max = node->options.memory_max;
-    uint64_t capacity = max == 0 ? UINT64_MAX : minus(max, system.used);
-    for (size_t i = 0; i < system.limit_count; i++) {
-        const struct io_memory_limit *limit = &system.limits[i];
-        capacity = least(capacity, minus(limit->available, memory_reserve_of(limit->size)));
-    }
-    return capacity;
-}
-
-bool memory_is_too_small(uint64_t capacity, uint64_t state_size, uint64_t voters_max)
-{
-    return capacity < state_size - state_size / RESERVE_PARTS &&
-           capacity < voters_max - voters_max / RESERVE_PARTS;
 }
 
 /* ---- search indexes ---- */

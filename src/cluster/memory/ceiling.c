@@ -14,11 +14,6 @@ enum {
     OVERHEAD_PARTS = 16, /* of the memory of evicted keys, which stays in partly used pages */
 };
 
-static uint64_t high_line(const struct memory_account *memory)
-{
-    return memory->kept + memory->kept / 2;
-}
-
 /* Much of `allocated` may have been freed again, so only a new reading can say no. */
 static bool stays_above(struct memory_account *memory, uint64_t line, uint64_t size)
 {
@@ -31,7 +26,7 @@ static bool stays_above(struct memory_account *memory, uint64_t line, uint64_t s
 bool memory_awaits_snapshot(struct memory_account *memory, size_t size)
 {
     return size >= TREE_ALLOCATION_MIN && snapshot_holds_state(memory->node->snapshot) &&
-           !stays_above(memory, high_line(memory), size) &&
+           !stays_above(memory, memory_high_line(memory), size) &&
            (memory->needs_compaction ||
             memory->trees > kv_memory(node_kv(memory->node)) + CLIENT_MEMORY_MIN);
 }
@@ -118,14 +113,14 @@ bool memory_awaits_compaction(struct memory_account *memory, struct slice comman
     }
     /* A snapshot hinders compaction, and most entries fit into the holes meanwhile. */
     const uint64_t size = budgeted_size(node, command);
-    const bool waits =
-        (size > 0 && !stays_above(memory, memory_critical_line(memory), size)) ||
-        (!snapshot_holds_state(node->snapshot) && !stays_above(memory, high_line(memory), 0));
+    const bool waits = (size > 0 && !stays_above(memory, memory_critical_line(memory), size)) ||
+                       (!snapshot_holds_state(node->snapshot) &&
+                        !stays_above(memory, memory_high_line(memory), 0));
     memory->needs_compaction = memory->needs_compaction || waits;
     return waits;
 }
 
 bool memory_awaits_release(const struct memory_account *memory)
 {
-    return memory->free < high_line(memory) && memory_soon_free(memory) > CLIENT_MEMORY_MIN;
+    return memory->free < memory_high_line(memory) && memory_soon_free(memory) > CLIENT_MEMORY_MIN;
 }

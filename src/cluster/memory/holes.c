@@ -98,7 +98,7 @@ bool memory_should_trim(struct memory_account *memory, uint64_t now_us)
     const uint64_t room = least(minus(memory->own.state_max, memory->state), memory->free);
     const bool is_large = used > LARGE_HEAP;
     const bool is_urgent = !is_large && (memory->pressure != PRESSURE_NONE || memory->demand != 0 ||
-                                         memory->free < memory->kept + memory->kept / 2);
+                                         memory->free < memory_high_line(memory));
     /* A cache far above its limit is about to free much more. */
     const bool is_shrinking =
         memory->makes_room && minus(memory->state, memory->own.state_max) > 2 * memory->share;

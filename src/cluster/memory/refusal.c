@@ -150,6 +150,13 @@ static void put_cause(const struct memory_account *account, char *text, size_t s
                        number_describe_size(report->memory.state_max, available));
         return;
     }
+    if (report->id == account->node->config.id && report->memory.size == account->absent_share) {
+        (void)snprintf(text, size,
+                       "a data member with only %s of memory is missing (start, replace or remove "
+                       "it), and could not return to more data",
+                       number_describe_size(report->memory.size, all));
+        return;
+    }
     (void)snprintf(text, size, "node %" PRIu64 " has %s of memory left out of %s (%s)", report->id,
                    number_describe_size(left_now(&report->memory, state), available),
                    number_describe_size(report->memory.size, all),

@@ -41,6 +41,19 @@ void memory_reports_hear_held(struct memory_reports *reports, uint64_t now_us, u
     }
 }
 
+void memory_reports_hear_share(struct kvapp_node *node, uint64_t id,
+                               const struct copy_request *request)
+{
+    for (size_t i = 0; i < MEMBERS_MAX; i++) {
+        struct memory_report *report = &node->memory.members.all[i];
+        if (report->id == id) {
+            report->share_size = request->share_size;
+            report->limits_cache = request->limits_cache;
+            report->share_us = io_now_us(node->io);
+        }
+    }
+}
+
 void memory_reports_forget(struct memory_reports *reports, uint64_t id)
 {
     for (size_t i = 0; i < MEMBERS_MAX; i++) {
@@ -75,11 +88,27 @@ static const struct memory_report *find(const struct memory_reports *reports, ui
     return &none;
 }
 
-uint64_t memory_reports_state_max(const struct memory_reports *reports, uint64_t now_us,
-                                  uint64_t id)
+bool memory_reports_find_share(const struct memory_reports *reports, uint64_t now_us, uint64_t id,
+                               uint64_t *ret_size)
 {
     const struct memory_report *report = find(reports, id);
-    return is_recent(report->memory_us, now_us) ? report->memory.state_max : UINT64_MAX;
+    *ret_size = report->share_size;
+    return is_recent(report->share_us, now_us);
+}
+
+uint64_t memory_reports_max_of_others(const struct kvapp_node *node, uint64_t id)
+{
+    const struct raft_membership *membership = newest_members(node);
+    uint64_t max = UINT64_MAX;
+    for (size_t i = 0; i < membership->count; i++) {
+        const struct raft_member *member = &membership->members[i];
+        const struct memory_report *report = find(&node->memory.members, member->id);
+        if (member->voter && member->id != id &&
+            is_recent(report->memory_us, io_now_us(node->io))) {
+            max = least(max, report->memory.state_max);
+        }
+    }
+    return max;
 }
 
 static void apply_limit(struct memory_reports *reports, uint64_t now_us,
@@ -134,6 +163,13 @@ void memory_reports_compare(struct memory_reports *reports, uint64_t now_us,
     for (size_t i = 0; i < voters->count; i++) {
         const struct memory_report *report = find(reports, voters->at[i].id);
         if (voters->at[i].keeps_up && is_recent(report->memory_us, now_us)) {
+            apply_limit(reports, now_us, report, &report->memory);
+        }
+    }
+    for (size_t i = 0; i < MEMBERS_MAX && voters->is_cache; i++) {
+        const struct memory_report *report = &reports->all[i];
+        if (report->limits_cache && is_recent(report->share_us, now_us) &&
+            is_recent(report->memory_us, now_us)) {
             apply_limit(reports, now_us, report, &report->memory);
         }
     }

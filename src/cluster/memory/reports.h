@@ -5,6 +5,9 @@
  * The smallest memory of the data voters that have caught up limits the state. Disks limit a cache
  * only to what a connected majority has room for. Any other member falls behind if the state
  * does not fit, as if it were down (snapshots/catch_up.h).
+ *
+ * Even on identical machines, a member that shares its machine with others has less memory. So that
+ * it can always return, a cache shrinks for it, and a store does not outgrow it while it is away.
  */
 #ifndef CLUSTER_MEMORY_REPORTS_H
 #define CLUSTER_MEMORY_REPORTS_H
@@ -24,8 +27,11 @@ struct memory_report {
     uint64_t memory_us;            /* when `memory` was heard; 0: never */
     struct peer_memory disk_limit; /* of kind PEER_MEMORY_DISK */
     uint64_t disk_limit_us;
-    uint64_t held;    /* see struct memory_account */
-    uint64_t held_us; /* when the member reported that */
+    uint64_t held;       /* see struct memory_account */
+    uint64_t held_us;    /* when the member reported that */
+    uint64_t share_size; /* see struct copy_request */
+    bool limits_cache;
+    uint64_t share_us; /* when the member last sent those */
 };
 
 struct memory_reports {
@@ -42,6 +48,14 @@ void memory_reports_hear(struct memory_reports *reports, uint64_t now_us, uint64
 /* Records `held` (struct memory_account) of a cache's member. It is valid for one second. */
 void memory_reports_hear_held(struct memory_reports *reports, uint64_t now_us, uint64_t id,
                               uint64_t held);
+
+/* Records what a member's request says about its share of a machine. */
+void memory_reports_hear_share(struct kvapp_node *node, uint64_t id,
+                               const struct copy_request *request);
+
+/* Returns false if a member has not said lately which share it has. */
+bool memory_reports_find_share(const struct memory_reports *reports, uint64_t now_us, uint64_t id,
+                               uint64_t *ret_size);
 
 /* Drops a member's report, after the member has restarted in another role. */
 void memory_reports_forget(struct memory_reports *reports, uint64_t id);
@@ -63,9 +77,9 @@ struct limiting_voters {
 void memory_reports_compare(struct memory_reports *reports, uint64_t now_us,
                             const struct limiting_voters *voters);
 
-/* Returns the largest state that a member's memory holds; UINT64_MAX: unknown, or no limit. */
-uint64_t memory_reports_state_max(const struct memory_reports *reports, uint64_t now_us,
-                                  uint64_t id);
+/* Leader: returns the largest state that the memory of every data voter other than `id` holds;
+ * UINT64_MAX: unknown, or no limit. */
+uint64_t memory_reports_max_of_others(const struct kvapp_node *node, uint64_t id);
 
 /* Whether a member has reserved memory for search indexes that it is still rebuilding. */
 bool memory_reports_is_rebuilding(const struct memory_reports *reports, uint64_t now_us,

@@ -13,6 +13,7 @@
 #include "cluster/quarantine/quarantine.h"
 #include "cluster/raft_inputs/inputs.h"
 #include "cluster/reads/reads.h"
+#include "cluster/snapshots/catch_up.h"
 #include "cluster/waits/waits.h"
 #include "cluster/witness/witness.h"
 
@@ -86,10 +87,12 @@ static int take_offer(struct kvapp_node *node, uint64_t from, struct slice paylo
     };
     err = inputs_message(node, &message, slice_of(NULL, 0));
     if (err == 0) {
-        /* A witness and a held server have the entries, but cannot apply them. */
+        /* A witness, and a server that is held or too small, have the entries, but cannot apply
+         * them. */
         const bool needs_copy =
             offer.index <= node->core.commit_index &&
-            (node->config.is_witness || quarantine_wants_snapshot(node, offer.index)) &&
+            (node->config.is_witness || quarantine_wants_snapshot(node, offer.index) ||
+             catch_up_wants_replacement(node->catch_up, offer.index)) &&
             offer.index > storage_snapshot_newest(node->core.storage) &&
             offer.index >= raft_base_index(node->core.raft);
         snapshot_receive_offer(node, &offer, node->core.effects.snapshot_wanted || needs_copy);

@@ -45,7 +45,8 @@ static bool cannot_lead(const struct kvapp_node *node)
 {
     return (state_machine_lacks_memory(&node->machine) &&
             !quarantine_blocks_cluster(node->quarantine)) ||
-           discard_forbids_votes(node) || cluster_clock_forbids_leading(node);
+           catch_up_forbids_leading(node) || discard_forbids_votes(node) ||
+           cluster_clock_forbids_leading(node);
 }
 
 bool inputs_time(struct kvapp_node *node)
@@ -122,6 +123,7 @@ int inputs_message(struct kvapp_node *node, const struct raft_message *message,
         founding_ignores(node, message) ||
         (message->type == RAFT_VOTE_REQUEST && discard_forbids_votes(node)) ||
         (entries.size > 0 && catch_up_awaits_snapshot(node) && !quarantine_needs_decision(node)) ||
+        (entries.size > 0 && catch_up_awaits_sizes(node)) ||
         disk_full_ignores(node, entries.size)) {
         return 0;
     }

@@ -7,6 +7,7 @@
 #include "cluster/founding.h"
 #include "cluster/memory/ceiling.h"
 #include "cluster/node.h"
+#include "cluster/snapshots/catch_up.h"
 #include "cluster/snapshots/snapshots.h"
 
 #include <inttypes.h>
@@ -41,12 +42,18 @@ static void finish(struct kvapp_node *node)
     load->on_loaded(node);
 }
 
-/* A server whose limit is too small for the snapshot waits, as it does in an entry. */
+/* A server whose limit is too small for the snapshot waits, until it can get a smaller one. */
 static void read_next(struct io_timer *timer)
 {
     struct kvapp_node *node = CONTAINER_OF(timer, struct snapshot_load, retry)->node;
     struct snapshot_load *load = node->load;
     if (node->shared.state >= NODE_CLOSING) {
+        return;
+    }
+    if (load->has_waited && catch_up_wants_replacement(node->catch_up, UINT64_MAX)) {
+        storage_snapshot_read_stop(&load->read);
+        kv_load_free(load->kv);
+        load->kv = NULL;
         return;
     }
     if (load->has_waited) {
@@ -60,7 +67,8 @@ static void read_next(struct io_timer *timer)
     if (!load->has_waited) {
         TRACE(&node->trace, TRACE_WARN,
               "not enough memory to load the snapshot: this server waits until its memory limit is "
-              "raised");
+              "raised%s",
+              node->shared.state == NODE_STARTING ? "" : ", or the data has shrunk");
     }
     load->has_waited = true;
     io_timer_set(node->io, timer, io_now_us(node->io) + RETRY_US);
@@ -118,10 +126,10 @@ void snapshot_load_again(struct kvapp_node *node, void (*on_loaded)(struct kvapp
         kv_drop_content(node_kv(node));
         node->shared.has_dropped_state = true;
     }
-    if (kv_lazy_free_step(node_kv(node), LAZY_FREE_NODES)) {
-        snapshot_load_begin(node, on_loaded);
-    } else {
+    if (!kv_lazy_free_step(node_kv(node), LAZY_FREE_NODES)) {
         node->shared.more_work = true;
+    } else if (!catch_up_wants_replacement(node->catch_up, UINT64_MAX)) {
+        snapshot_load_begin(node, on_loaded);
     }
 }
 

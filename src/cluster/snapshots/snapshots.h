@@ -187,6 +187,12 @@ static inline bool snapshot_is_loading(const struct snapshot_load *load)
     return load->kv != NULL;
 }
 
+/* Whether the snapshot that is being loaded has run out of memory. */
+static inline bool snapshot_load_has_waited(const struct snapshot_load *load)
+{
+    return load->kv != NULL && load->has_waited;
+}
+
 static inline bool snapshot_is_committing(const struct snapshot *snapshot)
 {
     return snapshot->state == SNAPSHOT_COMMITTING;

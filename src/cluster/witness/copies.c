@@ -18,6 +18,7 @@
 #include "cluster/disk/small_disk.h"
 #include "cluster/known_members.h"
 #include "cluster/node.h"
+#include "cluster/own_facts.h"
 #include "cluster/quarantine/quarantine.h"
 #include "cluster/snapshots/catch_up.h"
 #include "cluster/snapshots/compaction.h"
@@ -208,6 +209,9 @@ int copies_take_request(struct kvapp_node *node, uint64_t from, struct slice pay
     if (err != 0 || !node_leads(node) || node->shared.state != NODE_SERVING || member == NULL) {
         return err;
     }
+    if (member->child == 0) {
+        memory_reports_hear_share(node, from, &request);
+    }
     if (request.is_urgent && request.index > raft_last_index(node->core.raft)) {
         snapshot_log_empty_write(node); /* Only a newer snapshot can replace a damaged one. */
     } else if (request.is_urgent ||
@@ -216,6 +220,7 @@ int copies_take_request(struct kvapp_node *node, uint64_t from, struct slice pay
         (void)snapshot_offer_to(node, from, request.index);
     }
     if (out != NULL && !node->shared.has_dropped_state) {
+        const bool tells_room = level_is_spoken_by(&node->shared, from, LEVEL_ROOM);
         const struct copy_response response = {
             .state_size = kv_memory(node_kv(node)),
             .is_cache = memory_is_cache(&node->memory),
@@ -224,8 +229,10 @@ int copies_take_request(struct kvapp_node *node, uint64_t from, struct slice pay
             .is_learner = !member->voter && !member->voter_old,
             .snapshot_size = small_disk_snapshot_size(node),
             .peak_size = snapshot_state_peak(node->snapshot),
-            .state_max = memory_reports(&node->memory)->nearest.memory.state_max,
+            .state_max = memory_reports_max_of_others(node, from),
             .stored_index = stored_by_others(node, from),
+            .index_size = tells_room ? memory_of_whole_indexes(&node->memory) : 0,
+            .share_size = tells_room ? node->facts->share_size : 0,
         };
         copy_response_encode(&response, send_buffer_begin(out));
         send_buffer_end(out);

@@ -77,17 +77,19 @@ void role_note_sizes(struct kvapp_node *node, const struct copy_response *respon
 {
     const struct own_facts *facts = node->facts;
     const uint64_t now_ms = shared_now_ms(&node->shared);
+    const uint64_t size = response->state_size + response->index_size;
+    const uint64_t max = least(response->state_max, UINT64_MAX / 2) + response->index_size;
     if (now_ms >= node->witness->role.save_ms &&
-        (facts->state_max == 0 || has_changed(facts->state_size, response->state_size) ||
-         has_changed(facts->state_max, response->state_max))) {
+        (facts->state_max == 0 || has_changed(facts->state_size, size) ||
+         has_changed(facts->state_max, max))) {
         node->witness->role.save_ms = now_ms + SAVE_MS;
-        own_facts_set_sizes(node->facts, response->state_size, larger(response->state_max, 1));
+        own_facts_set_sizes(node->facts, size, larger(max, 1));
     }
 }
 
 static bool is_too_small(const struct own_facts *facts, uint64_t capacity)
 {
-    return memory_is_too_small(capacity, facts->state_size, facts->state_max) ||
+    return memory_is_too_small(capacity, facts->state_size, 0, facts->state_max) ||
            (capacity < DATA_MEMBER_CAPACITY_MIN && capacity < facts->state_max / 2);
 }
 

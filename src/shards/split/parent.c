@@ -22,6 +22,7 @@
 #include <stdio.h>
 
 enum {
+    HANDOVER_SIZE = LIMIT(64 * 1024, 0), /* of the log, from FREEZE to the first sweeps */
     PROBE_PARTS = 5,       /* The tolerance begins at this part of a heartbeat, and grows by it. */
     FREEZE_ELECTIONS = 3,  /* election timeouts after which a freeze is aborted */
     RETRY_FREEZES = 4,     /* The parent then serves for this many times as long. */
@@ -131,6 +132,7 @@ void split_parent_take_progress(struct split_driver *driver, uint64_t from,
 static bool is_too_small(const struct kvapp_node *node, const struct new_server_report *report)
 {
     return memory_is_too_small(report->capacity, kv_memory(node_kv(node)),
+                               memory_of_whole_indexes(&node->memory),
                                memory_reports(&node->memory)->nearest.memory.state_max);
 }
 
@@ -164,13 +166,20 @@ static bool has_probe_ended(const struct split_driver *driver)
     return has_ended;
 }
 
+/* A full disk takes no puts, but still the few entries of a handover. */
+static bool has_log_room(const struct kvapp_node *node)
+{
+    return disk_full_has_room(node->disk_full, HANDOVER_SIZE) &&
+           disk_full_quorum(node->disk_full) != PEER_DISK_PACKED;
+}
+
 /* The child's first membership must be final, and the child would miss a later VOID. */
 static bool may_freeze(const struct kvapp_node *node, const struct split_driver *driver)
 {
     const struct raft_logged_membership *logged = raft_membership(node->core.raft);
     bool is_settled = logged->index <= node->core.commit_index && !logged->membership.joint &&
                       !dispute_is_open(node) && !quarantine_is_held(node->quarantine) &&
-                      !disk_is_full(node->disk_full) && !level_is_rising(node) &&
+                      has_log_room(node) && !level_is_rising(node) &&
                       raft_transfer_target(node->core.raft) == 0 &&
                       kv_map(node_kv(node))->followed == 0;
     for (size_t i = 0; i < driver->row.member_count; i++) {
@@ -348,8 +357,9 @@ static bool explain_server(const struct kvapp_node *node, const struct split_dri
     }
     buf_print(out,
               "has room for %" PRIu64 " MB, but must hold all %" PRIu64
-              " MB of this shard until the split ends: give it more memory",
-              report->capacity >> 20, kv_memory(node_kv(node)) >> 20);
+              " MB of this shard's keys and indexes until the split ends: give it more memory",
+              report->capacity >> 20,
+              (kv_memory(node_kv(node)) + memory_of_whole_indexes(&node->memory)) >> 20);
     return report->is_heard && is_too_small(node, report);
 }
 

@@ -148,6 +148,11 @@ static void copy_request_fields(struct codec *codec, struct copy_request *reques
     codec_u64(codec, &request->index);
     codec_flags(codec, &request->is_urgent, NULL, NULL);
     codec_require(codec, request->index != 0 || !request->is_urgent);
+    if (codec_has_more(codec, request->share_size != 0)) {
+        codec_u64(codec, &request->share_size);
+        codec_flags(codec, &request->limits_cache, NULL, NULL);
+        codec_require(codec, request->share_size != 0);
+    }
 }
 
 DEFINE_MESSAGE(copy_request, FRAME_COPY_REQUEST)
@@ -163,6 +168,11 @@ static void copy_response_fields(struct codec *codec, struct copy_response *resp
         codec_u64(codec, &response->peak_size);
         codec_u64(codec, &response->state_max);
         codec_u64(codec, &response->stored_index);
+        if (codec_has_more(codec, (response->index_size | response->share_size) != 0)) {
+            codec_u64(codec, &response->index_size);
+            codec_u64(codec, &response->share_size);
+            codec_require(codec, (response->index_size | response->share_size) != 0);
+        }
     }
 }
 

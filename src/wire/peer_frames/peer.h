@@ -131,6 +131,9 @@ int snapshot_status_decode(struct slice payload, struct snapshot_status *ret_sta
 struct copy_request {
     uint64_t index; /* an entry that the snapshot must cover; 0: it needs no snapshot */
     bool is_urgent; /* The leader takes a snapshot if it has none with that entry. */
+    /* From LEVEL_ROOM on, if the member shares its machine with other data members: */
+    uint64_t share_size; /* its part of the memory; else 0 */
+    bool limits_cache;   /* A cache must fit that part, even before the member has caught up. */
 };
 
 struct copy_response {
@@ -141,8 +144,11 @@ struct copy_response {
     bool is_learner;        /* The member does not vote. */
     uint64_t snapshot_size; /* an estimate for the leader's next snapshot */
     uint64_t peak_size;     /* the largest state_size since the leader's older snapshot */
-    uint64_t state_max;     /* the largest state that the data voters allow */
+    uint64_t state_max;     /* the largest state that the other data voters allow */
     uint64_t stored_index;  /* Every other voter has stored the log up to here. */
+    /* From LEVEL_ROOM on: */
+    uint64_t index_size; /* of the search indexes, which the other sizes do not include */
+    uint64_t share_size; /* the smallest share of a machine that a data voter has; 0: none */
 };
 
 void copy_request_encode(const struct copy_request *request, struct buf *out);
@@ -235,7 +241,7 @@ struct peer_memory {
     enum peer_disk disk;
     uint64_t system_free; /* what the limits of the system leave; 0: not reported */
     bool is_compacting;   /* only with `system_free`: more room is coming */
-    bool is_rebuilding;   /* likewise: its search indexes are not ready */
+    bool is_rebuilding;   /* likewise: its search indexes or its state are not ready */
 };
 
 void peer_memory_encode(const struct peer_memory *memory, struct buf *out);
