@@ -79,6 +79,11 @@ SERVER_OPTION(MACHINE, "machine", OPTION_ADDRESS, "HOST:PORT", GROUP_CLUSTER,
             "service then runs the members that the cluster assigns to this machine. It finds the "
             "cluster through --cluster.")
 
+SERVER_OPTION(RESTORE_ONTO, "restore-onto", OPTION_TEXT, "HOSTS", GROUP_CLUSTER,
+    .is_new = true,
+    .help = "In a file of `kvapp init --restore`: the machines on which `kvapp restore` places the "
+            "members, unless the backup is from these machines.")
+
 SERVER_OPTION(REPLACE_LOST, "replace-lost", OPTION_FLAG, NULL, GROUP_CLUSTER,
     .help = "For servers that keep their names but may lose their disks, as in Kubernetes. If the "
             "data directory is empty, the server replaces the member that has its --bind, under a "
@@ -106,9 +111,9 @@ SERVER_OPTION(ADDED_SHARDS, "added-shards", OPTION_MEMBERS, "LIST", GROUP_CLUSTE
             "of those shards.")
 
 SHARED_OPTION(WITNESS, "witness", OPTION_FLAG, NULL, GROUP_CLUSTER,
-    OWNER_INIT | OWNER_MEMBER | OWNER_SHARD,
-    .is_new = true, .gathered = OWNER_INIT | OWNER_SHARD,
-    .other_owners = OWNER_INIT | OWNER_MEMBER | OWNER_SHARD,
+    OWNER_INIT | OWNER_MEMBER | OWNER_SHARD | OWNER_RESTORE,
+    .is_new = true, .gathered = OWNER_INIT | OWNER_SHARD | OWNER_RESTORE,
+    .other_owners = OWNER_INIT | OWNER_MEMBER | OWNER_SHARD | OWNER_RESTORE,
     .other_help = "Put this before a new server's address to make it a witness, which votes and "
                   "stores the log, but needs little memory and serves no clients.",
     .help = "Run as a witness: a member that votes and stores the log and snapshots, but never "

@@ -286,15 +286,17 @@ const struct subcommand subcommand_table[] = {
     {
         .owner = OWNER_RESTORE,
         .name = "restore",
-        .usage = " FILE",
+        .usage = " FILE [--onto HOST...]",
         .summary = "create a new server's data directory from a backup",
         .about =
-            "Creates the data directory for one server of a new cluster from a file written by\n"
-            "\"kvapp client backup\"; - stands for standard input. Run restore once for\n"
-            "each member, with the same FILE and --cluster but its own --node-id, and then start\n"
-            "the servers with the same options. The new cluster is independent of the old one,\n"
-            "even at the same addresses. The data directory must be empty. If restore is\n"
-            "interrupted, run it again.\n"
+            "Creates a machine's data directories for a new cluster from a backup written by\n"
+            "\"kvapp client backup\"; - stands for standard input. Run restore on each machine,\n"
+            "with the same FILE and the machine's own --config, and then start kvapp. The backup\n"
+            "determines the shards and, unless the machines are new, their members. Without a\n"
+            "file of `kvapp init`, pass the same --cluster and --node-id as to the server.\n"
+            "\n"
+            "The new cluster is independent of the old one, even at the same addresses. The data\n"
+            "directories must be empty. If restore is interrupted, run it again.\n"
             "\n"
             "s3://BUCKET/PREFIX/FILE is a backup in a bucket; without FILE, the newest one there.\n"
             "Given a directory of scheduled backups, restore also uses the newest one. It refuses\n"
@@ -302,8 +304,7 @@ const struct subcommand subcommand_table[] = {
             "leave them out. A backup that FILE names is always restored as it is.\n"
             "\"kvapp client backup --help\" lists the environment variables for S3.\n"
             "\n"
-            "With shards, FILE is the backup's directory. Restore creates the data directories of\n"
-            "all shards in --config, or only that of --shard.\n"
+            "With shards, FILE is the backup's directory. --shard restores only that shard.\n"
             "\n"
             "Exit status: 0 success; 1 failure; 2 usage error.\n",
         .takes_arguments = true,

@@ -148,6 +148,10 @@ OPTION(NEW_REVISION, "new-revision", OPTION_U64, "N", OWNER_RESTORE,
     .help = "The revision at which the new cluster continues, the same for all members. Defaults "
             "to the Unix time in microseconds on the member with the lowest id.")
 
+OPTION(ONTO, "onto", OPTION_FLAG, NULL, OWNER_RESTORE,
+    .help = "Place the members on the hosts that follow, instead of where the backup has them. "
+            "Each host needs a machine's file, and the same list.")
+
 OPTION(DIR, "dir", OPTION_PATH, "DIR", OWNER_CERT | OWNER_INIT,
     .initial = "certs", .tells_default = true,
     .help = "The directory for the certificates and keys. Defaults to ./certs. --renew also "
@@ -165,7 +169,7 @@ OPTION(DROP_OLD_CA, "drop-old-ca", OPTION_FLAG, NULL, OWNER_CERT,
             "rotation of the CA: servers then refuse all certificates of the old one.")
 
 OPTION(RESTORE, "restore", OPTION_FLAG, NULL, OWNER_INIT,
-    .help = "Create files for servers on which a backup of the existing cluster will be restored. "
+    .help = "Create files for machines on which a backup of the existing cluster will be restored. "
             "They keep its CA, options and revoked keys.")
 
 OPTION(MOVE, "move", OPTION_FLAG, NULL, OWNER_INIT,

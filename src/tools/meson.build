@@ -180,6 +180,7 @@ tools_sources = files(
     'recovery/recover.c',
     'recovery/recover_candidates.c',
     'recovery/reset_admin.c',
+    'restore/layout.c',
     'restore/new_revisions.c',
     'restore/restore.c',
     'restore/restore_access.c',

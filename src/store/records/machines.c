@@ -24,6 +24,21 @@ void machines_describe(const struct map *map, struct buf *out)
     }
 }
 
+void machines_forget(struct map *map)
+{
+    struct buf description = {0};
+    machines_describe(map, &description);
+    for (struct reader items = reader_of(buf_slice(&description)); items.left > 0;) {
+        const struct slice key = reader_sized(&items);
+        (void)reader_sized(&items);
+        if (key.data[0] != DESCRIPTION_PLACEMENT) {
+            map_select(map, TRUST_DATABASE);
+            map_delete(map, &(struct item){.key = key});
+        }
+    }
+    buf_done(&description);
+}
+
 static uint64_t next_version(const struct map *map, uint64_t version)
 {
     return larger(version + (version < UINT64_MAX), map->time_ms);

@@ -11,4 +11,7 @@ enum { MACHINE_NUMBER = 3401 }; /* of the row of KV.MACHINE */
 /* Appends a copy of the description. */
 void machines_describe(const struct map *map, struct buf *out);
 
+/* Deletes the machines and their CAs, for a restore onto other ones. */
+void machines_forget(struct map *map);
+
 #endif

@@ -172,6 +172,7 @@ static enum set_result open_newest(struct backup_set *set, struct backup_place *
         (void)snprintf(place->error + size, sizeof place->error - size,
                        ". To use the sharded backup, specify its manifest. To use the other, move "
                        "the manifests elsewhere");
+        set->is_outdated = true;
         result = SET_FAILED;
     }
     free(list.at);

@@ -53,6 +53,7 @@ struct backup_set {
     char *place;
     char *path; /* of the manifest */
     struct manifest manifest;
+    bool is_outdated; /* why it has failed to open: a backup without shards is newer */
 };
 
 enum set_result { SET_NONE, SET_FOUND, SET_FAILED };

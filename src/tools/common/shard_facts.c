@@ -20,7 +20,7 @@ struct shard_facts shard_facts_of(const struct map *map)
     return facts;
 }
 
-/* Copies the shard's records from a chunk, whose format is in store/kv/state.h. */
+/* Copies the records from a chunk, whose format is in store/kv/state.h. */
 static void on_chunk(void *map, struct slice chunk)
 {
     enum { FACTS_SIZE = 4 * sizeof(uint64_t) };
@@ -35,24 +35,37 @@ static void on_chunk(void *map, struct slice chunk)
         const struct slice key =
             reader_bytes(&reader, key_size == LONG_KEY_MARK ? reader_u32(&reader) : key_size);
         const struct slice value = reader_bytes(&reader, value_size);
-        if (database == SHARDS_DATABASE && type == TYPE_STRING && !reader.failed && key.size > 0 &&
-            key.size <= KEY_SIZE_MAX && value_size <= VALUE_SIZE_MAX) {
-            map_put_in(map, SHARDS_DATABASE, key, value);
+        if ((database == SHARDS_DATABASE || database == TRUST_DATABASE) && type == TYPE_STRING &&
+            !reader.failed && key.size > 0 && key.size <= KEY_SIZE_MAX &&
+            value_size <= VALUE_SIZE_MAX) {
+            map_put_in(map, database, key, value);
         }
     }
 }
 
-int shard_directory_of_backup(const char *path, struct shard_facts *ret_facts,
-                              struct shard_directory **ret_directory, char *error,
-                              size_t error_size)
+int backup_read_records(const char *path, struct kv **ret_records, char *error, size_t error_size)
 {
     struct kv *records = kv_new(&kv_options_default);
     struct map *map = &kv_store(records)->map;
     map->revision = 1; /* that of the new items */
     const int err = backup_verify_each(path, on_chunk, map, error, error_size);
     if (err == 0) {
-        *ret_facts = shard_facts_of(map);
-        *ret_directory = shard_directory_decode(shard_stored_directory(map));
+        *ret_records = records;
+    } else {
+        kv_free(records);
+    }
+    return err;
+}
+
+int shard_directory_of_backup(const char *path, struct shard_facts *ret_facts,
+                              struct shard_directory **ret_directory, char *error,
+                              size_t error_size)
+{
+    struct kv *records = NULL;
+    const int err = backup_read_records(path, &records, error, error_size);
+    if (err == 0) {
+        *ret_facts = shard_facts_of(kv_map(records));
+        *ret_directory = shard_directory_decode(shard_stored_directory(kv_map(records)));
     }
     kv_free(records);
     return err;

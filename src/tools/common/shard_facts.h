@@ -5,6 +5,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct kv;
 struct map;
 struct shard_directory;
 
@@ -17,6 +18,10 @@ struct shard_facts {
 };
 
 struct shard_facts shard_facts_of(const struct map *map);
+
+/* Does the same as backup_verify, and returns a state with only the shard's records and the trust
+ * database. The caller frees it. */
+int backup_read_records(const char *path, struct kv **ret_records, char *error, size_t error_size);
 
 /* Does the same as backup_verify, and also finds the facts. It does not load the state. */
 int shard_facts_of_backup(const char *path, struct shard_facts *ret_facts, char *error,

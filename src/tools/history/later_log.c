@@ -225,10 +225,16 @@ static void print_problem(FILE *out, const struct later_log *later)
 static void print_options(FILE *out, const struct options *options)
 {
     for (enum option_id id = 0; id < OPTION_COUNT; id++) {
+        if (id == OPTION_WITNESS) {
+            continue; /* It is among the hosts of --onto. */
+        }
         if (options_typed(options, id) && option_table[id].type == OPTION_FLAG) {
             (void)fprintf(out, " --%s", option_table[id].name);
         } else if (options_typed(options, id)) {
             shell_quote_print_option(out, option_table[id].name, options_string(options, id));
+        }
+        for (size_t i = 1; id == OPTION_ONTO && i < options->argument_count; i++) {
+            shell_quote_print(out, (const char *)options->arguments[i].data);
         }
     }
     (void)fputc('\n', out);

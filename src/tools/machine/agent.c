@@ -231,13 +231,14 @@ static void choose_server(struct agent *agent, unsigned shard, char ret_address[
     for (size_t i = 0; i < machine->contacts[shard].count; i++) {
         addresses[count++] = machine->contacts[shard].at[i].address;
     }
-    if (config_file_setting(file, shard, OPTION_JOIN)->line != 0) {
+    if (machine_has_seeds(machine) && config_file_setting(file, shard, OPTION_JOIN)->line != 0) {
         addresses[count++] = (const char *)config_file_setting(file, shard, OPTION_JOIN)->text.data;
     }
     const char *address = poll->turn < count ? addresses[poll->turn] : NULL;
     const char *seeds = (const char *)config_file_setting(file, shard, OPTION_CLUSTER)->text.data;
     struct address_walk walk = {.text = seeds};
-    for (size_t at = count; at <= poll->turn && seeds != NULL && (shard == 0 || own->id != 0);
+    for (size_t at = count; at <= poll->turn && seeds != NULL && machine_has_seeds(machine) &&
+                            (shard == 0 || own->id != 0);
          at++) {
         address = address_walk_next(&walk);
     }
@@ -364,8 +365,11 @@ static void complain_of_silence(struct agent *agent)
         agent->complaint_us = io_clock_us(agent->io) + REPEAT_US;
         machine_log(agent->machine, SHARDS_MAX, KVAPP_LOG_WARN,
                     "no server tells this machine what to run (%s). If the cluster is up, check "
-                    "`cluster` in %.200s, and that its certificate is not revoked",
-                    agent->problem, agent->machine->file->path);
+                    "`cluster` in %.200s, and that its certificate is not revoked%s",
+                    agent->problem, agent->machine->file->path,
+                    agent->machine->onto_digest != 0 && machine_has_seeds(agent->machine)
+                        ? ". To restore a backup, stop kvapp, and run `kvapp restore`"
+                        : "");
     }
 }
 

@@ -129,11 +129,25 @@ int join_main(const struct options *options)
     }
     const int exit_status =
         install(path, buf_slice(&file->text), is_service ? getpwnam("kvapp") : NULL);
+    const bool needs_restore = file->settings[OPTION_RESTORE_ONTO].line != 0;
     config_file_free(file);
-    if (exit_status != EXIT_DONE || is_service) {
-        return exit_status != EXIT_DONE ? exit_status : start_service();
+    if (exit_status != EXIT_DONE) {
+        return exit_status;
     }
-    (void)printf("Installed %s. Start kvapp with:\n\n    kvapp server --config", path);
+    if (is_service && needs_restore) {
+        (void)printf("Installed " SERVICE_FILE ". Restore the backup, and start the service:\n\n"
+                     "    install -d -o kvapp -g kvapp -m 750 /var/lib/kvapp\n"
+                     "    kvapp restore BACKUP --config " SERVICE_FILE "\n"
+                     "    systemctl enable --now kvapp\n");
+        return EXIT_DONE;
+    }
+    if (is_service) {
+        return start_service();
+    }
+    (void)printf("Installed %s. %s --config", path,
+                 needs_restore ? "Restore the backup before you start kvapp:\n\n"
+                                 "    kvapp restore BACKUP"
+                               : "Start kvapp with:\n\n    kvapp server");
     shell_quote_print(stdout, path);
     (void)putchar('\n');
     return EXIT_DONE;

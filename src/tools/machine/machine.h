@@ -43,7 +43,9 @@ struct machine {
     uint64_t cluster_digest; /* These three show whether parts of the file have changed since. */
     uint64_t members_digest;
     uint64_t blocks_digest;
-    uint64_t generation; /* the highest of any member so far */
+    uint64_t onto_digest; /* of `restore-onto`, which tells a new file from the one it replaces */
+    uint64_t old_seeds_digest; /* of `cluster` at the last restore, which may list the original */
+    uint64_t generation;       /* the highest of any member so far */
     struct machine_member members[SHARDS_MAX];
     struct address_list contacts[SHARDS_MAX]; /* whom to ask about each shard */
     uint64_t certificate_version;
@@ -62,6 +64,12 @@ void machine_free(struct machine *machine);
 
 /* Saves the state and the certificates. Returns false with a message in `error`. */
 bool machine_save(const struct machine *machine, char *error, size_t error_size);
+
+/* For a restore: forgets all members, and all servers of the cluster. */
+void machine_forget_cluster(struct machine *machine);
+
+/* Whether the agent may ask the servers that the file lists. */
+bool machine_has_seeds(const struct machine *machine);
 
 /* Appends the state. It shows whether anything has changed. */
 void machine_encode(const struct machine *machine, struct buf *out);

@@ -12,6 +12,7 @@
 
 #include <poll.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 enum { STATE_FORMAT = 1, PATH_SIZE = PATH_MAX + 16 };
@@ -80,6 +81,8 @@ static void machine_fields(struct codec *codec, struct machine *machine)
     codec_u64(codec, &machine->cluster_digest);
     codec_u64(codec, &machine->members_digest);
     codec_u64(codec, &machine->blocks_digest);
+    codec_u64(codec, &machine->onto_digest);
+    codec_u64(codec, &machine->old_seeds_digest);
     codec_u64(codec, &machine->generation);
     for (size_t shard = 0; shard < SHARDS_MAX; shard++) {
         member_fields(codec, &machine->members[shard]);
@@ -169,6 +172,25 @@ static void read_file(struct machine *machine)
     }
     text_copy(machine->name, sizeof machine->name, slice_of_string(name == NULL ? "" : name));
     machine->cluster_digest = add_to_digest(0, text_in(file, CONFIG_COMMON, OPTION_INITIAL_ADMIN));
+    machine->onto_digest = add_to_digest(0, text_in(file, CONFIG_COMMON, OPTION_RESTORE_ONTO));
+}
+
+static uint64_t seeds_digest(const struct config_file *file)
+{
+    return add_to_digest(1, text_in(file, CONFIG_COMMON, OPTION_CLUSTER));
+}
+
+bool machine_has_seeds(const struct machine *machine)
+{
+    return machine->old_seeds_digest != seeds_digest(machine->file);
+}
+
+void machine_forget_cluster(struct machine *machine)
+{
+    memset(machine->members, 0, sizeof machine->members);
+    memset(machine->contacts, 0, sizeof machine->contacts);
+    buf_clear(&machine->machine_keys);
+    machine->old_seeds_digest = seeds_digest(machine->file);
 }
 
 /* Members that options outside the file identify, or that replace themselves, follow no assignment.
@@ -217,6 +239,7 @@ static struct machine *read_state(const struct machine *first, const char *path)
         is_valid = reader_finished(&codec.in) &&
                    get_u64(bytes.data + size) == hash_bytes(bytes.data, size) &&
                    strcmp(saved->name, first->name) == 0 &&
+                   (first->onto_digest == 0 || saved->onto_digest == first->onto_digest) &&
                    (first->cluster_digest == 0 || saved->cluster_digest == first->cluster_digest);
     }
     buf_done(&bytes);
@@ -305,6 +328,15 @@ void machine_free(struct machine *machine)
     }
 }
 
+/* After root has run a restore, the service must still be able to read the files. */
+static void give_to_owner(const struct machine *machine, const char *path)
+{
+    struct stat about;
+    if (geteuid() == 0 && stat(machine->file->path, &about) == 0 && about.st_uid != 0) {
+        (void)!lchown(path, about.st_uid, about.st_gid);
+    }
+}
+
 /* A copy goes only into the directory of a confirmed member, so release 0.8 never finds one, and an
  * unmounted disk stays empty. It is only a spare, so a full disk is no error. */
 static void save_copies(const struct machine *machine, struct slice bytes)
@@ -329,6 +361,8 @@ bool machine_save(const struct machine *machine, char *error, size_t error_size)
     name_state(machine, SHARDS_MAX, path);
     const bool is_saved = config_save_text(path, buf_slice(&bytes), error, error_size) == 0 &&
                           machine_write_bundle(machine, error, error_size);
+    give_to_owner(machine, path);
+    give_to_owner(machine, machine->bundle_path);
     save_copies(machine, buf_slice(&bytes));
     buf_done(&bytes);
     return is_saved;

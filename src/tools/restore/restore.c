@@ -1,8 +1,8 @@
 /*
  * The subcommand `kvapp restore`: makes a data directory from a backup.
  *
- * Makes a data directory from a backup. The state comes from the file, the members come from the
- * command line, and the cluster is new.
+ * The state comes from the file, and the cluster is new. An enrolled machine gets its members from
+ * layout.h, and any other server from its options.
  *
  * The new cluster id is computed from the file and the list of members. So all members that are
  * restored from the same file with the same list belong to one cluster, and no server of the old
@@ -19,10 +19,12 @@
  * members get the later state.
  *
  * A shard is restored like any cluster. Its new cluster id keeps it from serving, and from
- * contacting other shards, until it is assembled (src/shards/README.md).
+ * contacting other shards, until it is assembled (src/shards/README.md). Enrolled machines that
+ * restore all shards know the whole new cluster, so they store the assembled directory right away.
  */
 #include "tools/subcommands.h"
 
+#include "base/amounts.h"
 #include "base/fixed_text.h"
 #include "base/hash.h"
 #include "base/memory.h"
@@ -31,7 +33,9 @@
 #include "server/option_checks/server_check.h"
 #include "server/option_checks/server_options.h"
 #include "server/options.h"
+#include "store/commands/store.h"
 #include "store/kv/kv.h"
+#include "store/records/machines.h"
 #include "store/records/trust.h"
 #include "tools/backup/set_files.h"
 #include "tools/common/exit_status.h"
@@ -40,34 +44,34 @@
 #include "tools/data_reader/inspection.h"
 #include "tools/history/later_log.h"
 #include "tools/recovery/data_dir_replace.h"
+#include "tools/restore/layout.h"
 #include "tools/restore/new_revisions.h"
 #include "tools/restore/restore_access.h"
 #include "tools/restore/restore_shard.h"
 #include "wire/peer_frames/membership.h"
 
 #include <inttypes.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
-/* The restore of one data directory. */
+/* The restore of one Raft cluster. Without a member on this machine, its backup is only read. */
 struct restoring {
-    const struct options *options;
-    const struct options *typed; /* the same, without the section of a shard */
+    struct layout *layout;
+    struct layout_shard *shard;
     bool has_file;
     bool is_of_set;
     struct backup_file file;
-    const char *directory;
-    const struct config_file *config_file; /* NULL: none */
-    struct buf protections;                /* that the backup records */
-    struct withdrawn_file withdrawn;
+    char directory[PATH_MAX];
+    size_t listed_count;    /* the shards in --cluster; 0: unknown */
+    struct buf protections; /* that the backup records */
+    const struct withdrawn_file *withdrawn;
     bool is_first; /* of the shards of a machine */
-    struct node_config config;
     struct buf membership;
-    struct snapshot_header header; /* the header of the backup */
-    uint64_t asked_revision;       /* --new-revision; 0: not given */
-    uint64_t revision; /* at which this member continues; 0: the first member will tell it */
-    uint64_t cluster_id;
+    uint64_t asked_revision; /* --new-revision; 0: not given */
+    uint64_t revision;       /* at which this member continues; 0: the first member will tell it */
     struct data_dir_replace replace;
     bool is_unfinished; /* The directory has the files of an interrupted restore. */
 };
@@ -97,25 +101,42 @@ static int refuse_backup(const struct restoring *restoring, char *sentence, size
     return EXIT_FAILED;
 }
 
-static void encode_members(struct restoring *restoring)
+static bool is_here(const struct restoring *restoring)
 {
-    struct raft_membership membership;
-    membership_of_list(&restoring->config.members, &membership);
-    membership_encode(&membership, &restoring->membership);
+    return restoring->shard->own.id != 0;
 }
 
-static uint64_t first_member(const struct restoring *restoring)
+/* Each server announces itself whether it is a witness. */
+static struct raft_membership new_members(const struct restoring *restoring)
 {
-    struct raft_membership membership;
-    membership_of_list(&restoring->config.members, &membership);
-    return membership.members[0].id;
+    struct raft_membership members = restoring->shard->members;
+    for (size_t i = 0; i < members.count; i++) {
+        members.members[i].witness = false;
+    }
+    return members;
+}
+
+static const struct raft_member *first_member(const struct restoring *restoring)
+{
+    const struct raft_member *member = restoring->shard->members.members;
+    while (!member->voter) {
+        member++;
+    }
+    return member;
+}
+
+/* Whether the restore writes the directory of the new cluster. */
+static bool assembles(const struct layout *layout)
+{
+    return layout->machine != NULL && layout->has_shards && layout->is_whole;
 }
 
 /* Returns the same id for the same file, members and options, and never 0 or the old cluster's id.
- * A single member has nobody to agree with, so the low half of its id differs in each restore. */
+ * A single member that has nobody to agree with is an exception: the low half of its id differs in
+ * each restore. */
 static uint64_t new_cluster_id(const struct restoring *restoring)
 {
-    const struct snapshot_header *header = &restoring->header;
+    const struct snapshot_header *header = &restoring->shard->header;
     uint64_t id = hash_bytes_seeded(restoring->membership.data, restoring->membership.size,
                                     header->salt ^ header->cluster_id);
     /* This also keeps out members that were restored by a version that numbers differently. */
@@ -123,9 +144,9 @@ static uint64_t new_cluster_id(const struct restoring *restoring)
     put_u64(asked, restoring->asked_revision);
     id = hash_bytes_seeded(asked, sizeof asked, id);
     if (restoring->asked_revision != 0) { /* No snapshot will make the members' users equal. */
-        id += restore_users_digest(&restoring->withdrawn);
+        id += restore_users_digest(restoring->withdrawn);
     }
-    if (restoring->config.members.count == 1) {
+    if (restoring->shard->members.count == 1 && !assembles(restoring->layout)) {
         id ^= (uint32_t)restoring->revision;
     }
     while (id == 0 || id == header->cluster_id) {
@@ -149,25 +170,29 @@ static int renew_state(const struct restoring *restoring, struct blocking_storag
                          "%s: its list of members cannot be read: %s", restoring->file.name,
                          kvapp_err_sentence(err));
     }
-    struct raft_membership members;
-    membership_of_list(&restoring->config.members, &members);
+    struct raft_membership members = new_members(restoring);
     members.level = before.level;
     const struct shard_restore shard = {
         .name = restoring->file.name,
-        .cluster_id = restoring->header.cluster_id,
+        .cluster_id = restoring->shard->header.cluster_id,
         .members = &members,
-        .has_shard = options_given(restoring->options, OPTION_SHARD),
+        .directory = restoring->layout->directory,
+        .number = restoring->shard->number,
+        .has_shard = restoring->layout->has_shards,
         .is_of_set = restoring->is_of_set,
     };
     if (!restore_shard_records(&shard, kv, store->sentence, sizeof store->sentence)) {
         return KV_ERR_INVALID;
     }
-    restore_users_apply(&restoring->withdrawn, kv, restoring->is_first);
+    if (layout_has_other_machines(restoring->layout)) {
+        machines_forget(&kv_store(kv)->map);
+    }
+    restore_users_apply(restoring->withdrawn, kv, restoring->is_first);
     if (restoring->revision != 0) {
         new_revisions_apply(kv, restoring->revision, members.level);
     } else {
-        for (size_t i = 1; i < members.count; i++) {
-            members.members[i].voter = false;
+        for (size_t i = 0; i < members.count; i++) {
+            members.members[i].voter = members.members[i].id == first_member(restoring)->id;
         }
     }
     membership_encode(&members, out);
@@ -185,7 +210,8 @@ static int fill(struct restoring *restoring, struct blocking_storage *store,
         err = renew_state(restoring, store, kv, buf_slice(&reading->walk.membership), &members);
     }
     if (err == 0) {
-        err = blocking_storage_begin_with(store, kv, restoring->header.term, buf_slice(&members));
+        err = blocking_storage_begin_with(store, kv, restoring->shard->header.term,
+                                          buf_slice(&members));
     }
     buf_done(&members);
     kv_free(kv);
@@ -208,14 +234,14 @@ static int make(struct restoring *restoring)
     struct blocking_storage store;
     struct blocking_snapshot reading;
     const struct identity identity = {
-        .cluster_id = restoring->cluster_id,
-        .node_id = restoring->config.id,
+        .cluster_id = restoring->shard->cluster_id,
+        .node_id = restoring->shard->own.id,
     };
     int err = blocking_storage_open(&store, restoring->replace.making, &identity,
                                     buf_slice(&restoring->membership));
     if (err == 0) {
         blocking_snapshot_init(&reading, store.io, restoring->file.path,
-                               restoring->header.cluster_id);
+                               restoring->shard->header.cluster_id);
         err = fill(restoring, &store, &reading);
         snapshot_walk_done(&reading.walk);
     } else {
@@ -234,12 +260,14 @@ static int make(struct restoring *restoring)
 
 /* Prints the members. The user may have forgotten --cluster, or the list may come from the
  * environment. */
-static void print_members(const struct address_list *members)
+static void print_members(const struct raft_membership *members)
 {
-    struct buf list = {0};
-    address_list_write(members, &list);
-    printf("Its members: %s\n", (const char *)list.data);
-    buf_done(&list);
+    printf("Its members:");
+    for (size_t i = 0; i < members->count; i++) {
+        printf("%c%" PRIu64 "=%s", i == 0 ? ' ' : ',', members->members[i].id,
+               members->members[i].address);
+    }
+    (void)putchar('\n');
 }
 
 static int finish(struct restoring *restoring)
@@ -254,38 +282,46 @@ static int finish(struct restoring *restoring)
     }
     const struct identity identity = inspection.dir.identity;
     inspection_done(&inspection);
-    if (identity.cluster_id >> 32 != restoring->cluster_id >> 32 ||
-        identity.node_id != restoring->config.id) {
+    if (identity.cluster_id >> 32 != restoring->shard->cluster_id >> 32 ||
+        identity.node_id != restoring->shard->own.id) {
         return tool_error("restore", EXIT_FAILED,
                           "%s: completed an interrupted restore that used a different file, member "
                           "list or server; empty the directory and run restore again",
                           restoring->directory);
     }
     printf("%s: ", restoring->directory);
-    if (options_given(restoring->options, OPTION_SHARD)) {
-        printf("shard %" PRIu64 ", ", options_number(restoring->options, OPTION_SHARD));
+    if (restoring->layout->has_shards) {
+        printf("shard %u, ", restoring->shard->number);
     }
     printf("server %" PRIu64 " of the new cluster %016" PRIx64
            ", with everything up to revision %" PRIu64 "\n",
-           identity.node_id, identity.cluster_id, restoring->header.index);
+           identity.node_id, identity.cluster_id, restoring->shard->header.index);
     if (restoring->file.chosen != NULL) {
         /* A newer backup may arrive before the next member is restored. */
         printf("Its file: %s\n", restoring->file.chosen);
     }
-    print_members(&restoring->config.members);
+    print_members(&restoring->shard->members);
     return EXIT_DONE;
 }
 
-static void print_next_steps(const struct restoring *all, size_t count, const char *word,
+static void print_next_steps(const struct restoring *all, const char *word,
                              const struct backup_set *set)
 {
-    const bool has_shard = options_given(all->options, OPTION_SHARD);
+    const struct layout *layout = all->layout;
+    const struct restoring *end = all + layout->count;
     bool has_others = false;
-    for (size_t i = 0; i < count; i++) {
-        has_others = has_others || all[i].config.members.count > 1;
+    bool has_own = false;
+    for (const struct restoring *one = all; one < end; one++) {
+        has_others = has_others || one->shard->members.count > is_here(one);
+        has_own = has_own || is_here(one);
     }
     if (set != NULL) {
         printf("The manifest: %s\n", set->path);
+    }
+    if (!has_own) {
+        printf("The machine %s has no member in the restored cluster, so it gets no data. Once "
+               "kvapp runs here, the cluster can assign members to it.\n",
+               layout->machine->name);
     }
     if (has_others) {
         printf("Restore the same backup on the other servers, with the same list of members, and "
@@ -293,23 +329,26 @@ static void print_next_steps(const struct restoring *all, size_t count, const ch
                "If you have restored this file with these members before, first delete those data "
                "directories on all servers, because they have the same cluster id.\n");
     }
-    for (const struct restoring *one = all; one < all + count; one++) {
-        if (one->config.members.count == 1 || one->asked_revision != 0) {
+    for (const struct restoring *one = all; one < end; one++) {
+        if ((one->shard->members.count == 1 && is_here(one)) || one->asked_revision != 0) {
             continue;
         }
-        if (has_shard) {
-            printf("Shard %" PRIu64, options_number(one->options, OPTION_SHARD));
+        if (layout->has_shards) {
+            printf("Shard %u", one->shard->number);
         }
-        printf("%s cannot start without server %" PRIu64 ", which is its first leader.\n",
-               has_shard ? "" : "The cluster", first_member(one));
+        printf("%s cannot start without server %" PRIu64 " at %s, which is its first leader.\n",
+               layout->has_shards ? "" : "The cluster", first_member(one)->id,
+               first_member(one)->address);
     }
-    if (has_shard) {
+    if (layout->has_shards && !assembles(layout)) {
         printf("A restored shard serves no keys yet. When the servers of all shards are running, "
                "run `kvapp client shard assemble`.\n");
     }
-    for (size_t i = 0; i < count && is_named(word, set != NULL ? set->path : all->file.name); i++) {
-        later_log_report(all[i].file.name, all[i].header.cluster_id,
-                         set == NULL ? NULL : set->place);
+    for (const struct restoring *one = all; one < end; one++) {
+        if (is_here(one) && is_named(word, set != NULL ? set->path : all->file.name)) {
+            later_log_report(one->file.name, one->shard->header.cluster_id,
+                             set == NULL ? NULL : set->place);
+        }
     }
 }
 
@@ -332,39 +371,48 @@ static int check_directory(struct restoring *restoring, bool *ret_unfinished)
     return err == 0 ? EXIT_DONE : tool_error("restore", EXIT_FAILED, "%s", replace->sentence);
 }
 
-/* Reads the backup's header, which determines the new revisions and the new cluster id. */
-static int read_header(struct restoring *restoring, char *error, size_t error_size)
+/* Reads the backup's header, and for a machine also what the layout depends on. */
+static int read_backup(struct restoring *restoring)
 {
-    const int err = backup_header(restoring->file.path, &restoring->header, error, error_size);
-    if (err != 0) {
-        return err;
+    struct layout *layout = restoring->layout;
+    struct layout_shard *shard = restoring->shard;
+    const char *path = restoring->file.path;
+    if (backup_header(path, &shard->header, layout->error, sizeof layout->error) != 0 ||
+        (layout->machine != NULL && !layout_read(layout, shard, path))) {
+        return refuse_backup(restoring, layout->error, sizeof layout->error);
     }
-    const uint64_t index = restoring->header.index;
+    if (restoring->asked_revision != 0 && restoring->asked_revision <= shard->header.index) {
+        return tool_error("restore", EXIT_FAILED,
+                          "%s: contains revisions up to %" PRIu64
+                          "; --new-revision must be above every revision that a client has seen",
+                          restoring->file.name, shard->header.index);
+    }
+    if (shard->records != NULL) {
+        const size_t known =
+            larger(shard_facts_of(kv_map(shard->records)).count, shard->number + 1);
+        layout->shard_count = larger(layout->shard_count, known);
+    }
+    return EXIT_DONE;
+}
+
+/* Chooses the new revisions and the new cluster id. */
+static void name_cluster(struct restoring *restoring)
+{
+    const struct raft_membership members = new_members(restoring);
+    membership_encode(&members, &restoring->membership);
     restoring->revision = restoring->asked_revision;
-    if (restoring->revision != 0 && restoring->revision <= index) {
-        (void)snprintf(error, error_size,
-                       "%s: contains revisions up to %" PRIu64
-                       "; --new-revision must be above every "
-                       "revision that a client has seen",
-                       restoring->file.path, index);
-        return KV_ERR_INVALID;
+    if (restoring->revision == 0 && restoring->shard->own.id == first_member(restoring)->id) {
+        restoring->revision = new_revisions_choose(restoring->shard->header.index, "restore");
     }
-    if (restoring->revision == 0 && restoring->config.id == first_member(restoring)) {
-        restoring->revision = new_revisions_choose(index, "restore");
-    }
-    restoring->cluster_id = new_cluster_id(restoring);
-    return 0;
+    restoring->shard->cluster_id = new_cluster_id(restoring);
 }
 
 /* Opens the backup, and checks that it is the right shard's. Returns an exit status. */
 static int open_backup(struct restoring *restoring, const char *word, const struct backup_set *set)
 {
     char error[SERVER_MISTAKE_SIZE];
-    const struct options *options = restoring->options;
-    const char *cluster = options_string(options, OPTION_CLUSTER);
-    const size_t listed = cluster == NULL ? 1 : address_list_count_shards(cluster);
-    const struct shard_facts wanted = {.count = listed == 1 ? 0 : listed,
-                                       .number = options_number(options, OPTION_SHARD)};
+    const struct shard_facts wanted = {.count = restoring->listed_count,
+                                       .number = restoring->shard->number};
     if (set != NULL && (wanted.number >= set->manifest.count ||
                         (wanted.count != 0 && wanted.count < set->manifest.count))) {
         return tool_error("restore", EXIT_FAILED,
@@ -381,7 +429,7 @@ static int open_backup(struct restoring *restoring, const char *word, const stru
         backup_file_advise(&restoring->file, set_advice, error, sizeof error);
         return tool_error("restore", EXIT_FAILED, "%s", error);
     }
-    if (set != NULL || !options_given(options, OPTION_SHARD)) {
+    if (set != NULL || !restoring->layout->has_shards) {
         return EXIT_DONE;
     }
     struct shard_facts found;
@@ -393,23 +441,71 @@ static int open_backup(struct restoring *restoring, const char *word, const stru
                : refuse_backup(restoring, error, sizeof error);
 }
 
-/* Makes all checks that need no new file. Returns an exit status. */
-static int prepare(struct restoring *restoring, const char *word, const struct backup_set *set)
+static void close_backup(struct restoring *restoring)
 {
-    char error[1024];
-    if (open_backup(restoring, word, set) != EXIT_DONE) {
+    if (restoring->has_file) {
+        backup_file_close(&restoring->file);
+    }
+    restoring->has_file = false;
+}
+
+/* The data of a shard that the backup lacks here would keep the machine from ever running it. */
+static int check_other_data(const struct layout *layout)
+{
+    for (unsigned shard = 0; shard < SHARDS_MAX && layout->is_whole; shard++) {
+        char path[PATH_MAX];
+        if (layout->shards[shard].own.id == 0 && machine_has_data(layout->machine, shard)) {
+            machine_data_dir(layout->machine, shard, path);
+            return tool_error("restore", EXIT_FAILED,
+                              "%s has the data of a server, so nothing was changed. Stop kvapp, "
+                              "and move the data of all shards away",
+                              path);
+        }
+    }
+    return EXIT_DONE;
+}
+
+/* Reads the backup, and decides on the new cluster. Returns an exit status. */
+static int plan(struct restoring *all, const char *word, const struct backup_set *set)
+{
+    struct layout *layout = all->layout;
+    for (struct restoring *one = all; one < all + layout->count; one++) {
+        if (open_backup(one, word, set) != EXIT_DONE || read_backup(one) != EXIT_DONE) {
+            return EXIT_FAILED;
+        }
+        if (assembles(layout) && one->file.spooled) { /* The disk may lack room for all shards. */
+            close_backup(one);
+        }
+    }
+    if (set == NULL && !is_named(word, all->file.name) &&
+        !later_log_check(all->file.name, all->shard->header.cluster_id, layout->options)) {
         return EXIT_FAILED;
     }
-    if (!restore_users_read(restoring->config_file, &restoring->withdrawn)) {
-        return tool_error("restore", EXIT_FAILED, "%s", restoring->withdrawn.error);
+    if (layout->machine != NULL && !layout->has_shards && layout->shard_count > 1) {
+        const size_t number = shard_facts_of(kv_map(all->shard->records)).number;
+        return tool_error("restore", EXIT_FAILED,
+                          "%s holds only shard %zu of %zu; restore it with --shard %zu",
+                          all->file.name, number, layout->shard_count, number);
     }
-    encode_members(restoring);
-    if (read_header(restoring, error, sizeof error) != 0) {
-        return refuse_backup(restoring, error, sizeof error);
+    if (layout->machine != NULL && !layout_choose(layout)) {
+        return tool_error("restore", EXIT_FAILED, "%s", layout->error);
     }
-    if (set == NULL && !is_named(word, restoring->file.name) &&
-        !later_log_check(restoring->file.name, restoring->header.cluster_id, restoring->typed)) {
-        return EXIT_FAILED;
+    for (size_t i = 0; i < layout->count; i++) {
+        name_cluster(&all[i]);
+    }
+    if (assembles(layout) && !layout_assemble(layout)) {
+        return tool_error("restore", EXIT_FAILED, "%s", layout->error);
+    }
+    return layout->machine != NULL ? check_other_data(layout) : EXIT_DONE;
+}
+
+/* ---- the steps for each member of this machine, which return an exit status ---- */
+
+static int prepare(struct restoring *restoring)
+{
+    if (restoring->layout->machine != NULL) {
+        machine_data_dir(restoring->layout->machine, restoring->shard->number,
+                         restoring->directory);
     }
     if (data_dir_replace_init(&restoring->replace, restoring->directory, "restore", false) != 0) {
         return tool_error("restore", EXIT_USAGE, "%s", restoring->replace.sentence);
@@ -418,23 +514,57 @@ static int prepare(struct restoring *restoring, const char *word, const struct b
 }
 
 /* The shards of a machine share its file, so only the first one adds protections to it. */
-static int restore(struct restoring *restoring, bool is_first)
+static int install(struct restoring *restoring)
 {
-    restoring->is_first = is_first;
-    if (!restoring->is_unfinished && make(restoring) != EXIT_DONE) {
-        return EXIT_FAILED;
-    }
+    const struct layout *layout = restoring->layout;
+    const struct config_file *file = layout->options->file;
     const struct slice protections = buf_slice(&restoring->protections);
-    if (is_first) {
-        restore_protections(restoring->config_file, protections);
+    const struct slice revoked =
+        layout->machine != NULL ? buf_slice(&layout->machine->revoked) : slice_of(NULL, 0);
+    if (restoring->is_first) {
+        restore_protections(file, protections,
+                            layout->machine != NULL && layout->source != LAYOUT_OF_FILE);
     }
-    if (restore_revocations(restoring->config_file, protections, restoring->directory, is_first) !=
-            EXIT_DONE ||
-        finish(restoring) != EXIT_DONE) {
-        return EXIT_FAILED;
-    }
-    return EXIT_DONE;
+    return restore_revocations(file, protections, revoked, restoring->directory,
+                               restoring->is_first) == EXIT_DONE
+               ? finish(restoring)
+               : EXIT_FAILED;
 }
+
+/* No directory looks complete before the machine's state is saved, so an interrupted restore can be
+ * repeated. */
+static int restore(struct restoring *all, const char *word, const struct backup_set *set)
+{
+    struct layout *layout = all->layout;
+    struct restoring *own[SHARDS_MAX];
+    size_t count = 0;
+    int exit_status = EXIT_DONE;
+    for (struct restoring *one = all; one < all + layout->count && exit_status == EXIT_DONE;
+         one++) {
+        if (is_here(one)) {
+            one->is_first = count == 0;
+            own[count++] = one;
+            exit_status = prepare(one);
+        }
+    }
+    for (size_t i = 0; i < count && exit_status == EXIT_DONE; i++) {
+        exit_status = own[i]->has_file ? EXIT_DONE : open_backup(own[i], word, set);
+        exit_status =
+            exit_status != EXIT_DONE || own[i]->is_unfinished ? exit_status : make(own[i]);
+    }
+    if (exit_status == EXIT_DONE && layout->machine != NULL) {
+        if (!layout_save(layout)) {
+            return tool_error("restore", EXIT_FAILED, "%s", layout->error);
+        }
+        layout_add_options(layout);
+    }
+    for (size_t i = 0; i < count && exit_status == EXIT_DONE; i++) {
+        exit_status = install(own[i]);
+    }
+    return exit_status;
+}
+
+/* ---- servers that are not enrolled ---- */
 
 /* The options of a server that has joined do not name the other members. Without a list, that
  * server would become a cluster of its own. */
@@ -463,22 +593,48 @@ static int read_options(struct restoring *restoring, const struct options *optio
         return tool_error("restore", EXIT_USAGE, "%s", error);
     }
     struct kvapp_node_options node;
+    struct node_config config;
     kvapp_node_options_init(&node);
-    restoring->options = options;
-    restoring->directory = options_string(options, OPTION_DATA_DIR);
-    restoring->config_file = options->file;
-    restoring->asked_revision = options_number(options, OPTION_NEW_REVISION);
     if (server_options_fill_member(options, &node, error, sizeof error) != 0 ||
-        node_config_init(&node, &restoring->config, error, sizeof error) != 0) {
+        node_config_init(&node, &config, error, sizeof error) != 0) {
         static const bool about_members[OPTION_COUNT] = {
             [OPTION_NODE_ID] = true, [OPTION_BIND] = true, [OPTION_CLUSTER] = true};
         server_check_name_variables(options, about_members, error, sizeof error);
         return tool_error("restore", EXIT_USAGE, "%s", error);
     }
+    const char *cluster = options_string(options, OPTION_CLUSTER);
+    const size_t listed = cluster == NULL ? 1 : address_list_count_shards(cluster);
+    restoring->listed_count = listed == 1 ? 0 : listed;
+    restoring->shard->number = (unsigned)options_number(options, OPTION_SHARD);
+    restoring->shard->own.id = config.id;
+    membership_of_list(&config.members, &restoring->shard->members);
+    (void)snprintf(restoring->directory, sizeof restoring->directory, "%s",
+                   options_string(options, OPTION_DATA_DIR));
     return EXIT_DONE;
 }
 
-/* A machine that has only some shards must not restore them from an incomplete set. */
+/* Restores each section of the file, or else one server. */
+static int read_servers(struct restoring *all)
+{
+    struct layout *layout = all->layout;
+    const struct options *options = layout->options;
+    if (!layout->is_whole || !config_file_has_sections(options->file)) {
+        return read_options(&all[layout->count++], options);
+    }
+    int exit_status = EXIT_DONE;
+    for (unsigned shard = config_file_next_shard(options->file, 0);
+         shard < SHARDS_MAX && exit_status == EXIT_DONE;
+         shard = config_file_next_shard(options->file, shard + 1)) {
+        struct options own;
+        options_of_shard(options, shard, &own);
+        exit_status = read_options(&all[layout->count++], &own);
+        options_done(&own);
+    }
+    layout->has_shards = true;
+    return exit_status;
+}
+
+/* A file that has only some shards must not restore them from an incomplete set. */
 static int check_other_shards(const struct backup_set *set)
 {
     char error[SERVER_MISTAKE_SIZE];
@@ -490,69 +646,104 @@ static int check_other_shards(const struct backup_set *set)
     return EXIT_DONE;
 }
 
-static int restore_from(struct restoring *all, size_t count, const char *word, bool is_machine)
+/* ---- the subcommand ---- */
+
+static int restore_from(struct restoring *all, const char *word, const struct backup_set *set)
 {
+    struct layout *layout = all->layout;
+    if (layout->machine != NULL) {
+        layout->has_shards |= set != NULL;
+        layout->shard_count = set != NULL ? set->manifest.count : 1;
+        layout->count = layout->is_whole ? layout->shard_count : 1;
+        for (unsigned i = 0; i < layout->count; i++) {
+            layout->shards[i].number = i + (unsigned)options_number(layout->options, OPTION_SHARD);
+        }
+    }
+    if (set != NULL && !is_named(word, set->path) && !later_log_check_set(set, layout->options)) {
+        return EXIT_FAILED;
+    }
+    int exit_status = plan(all, word, set);
+    if (exit_status == EXIT_DONE && set != NULL && layout->is_whole && layout->machine == NULL) {
+        exit_status = check_other_shards(set);
+    }
+    exit_status = exit_status != EXIT_DONE ? exit_status : restore(all, word, set);
+    if (exit_status == EXIT_DONE) {
+        print_next_steps(all, word, set);
+    }
+    return exit_status;
+}
+
+static int open_and_restore(struct restoring *all, const char *word)
+{
+    const struct layout *layout = all->layout;
+    const bool needs_set = layout->has_shards && layout->is_whole;
     char error[SERVER_MISTAKE_SIZE] = "";
-    struct backup_set opened;
-    const enum set_result result = options_given(all->options, OPTION_SHARD)
-                                       ? backup_set_open(&opened, word, error, sizeof error)
-                                       : SET_NONE;
-    const struct backup_set *set = result == SET_FOUND ? &opened : NULL;
-    if (result == SET_FAILED || (result == SET_NONE && is_machine && error[0] != '\0')) {
+    struct backup_set set = {0};
+    enum set_result result = layout->has_shards || layout->machine != NULL
+                                 ? backup_set_open(&set, word, error, sizeof error)
+                                 : SET_NONE;
+    if (result == SET_FAILED && !layout->has_shards && set.is_outdated) {
+        result = SET_NONE; /* The newest backup has no shards. */
+    }
+    if (result == SET_FAILED || (result == SET_NONE && needs_set && error[0] != '\0')) {
         return tool_error("restore", EXIT_FAILED, "%s", error);
     }
-    if (set == NULL && is_machine) {
+    if (result == SET_NONE && needs_set) {
         return tool_error("restore", EXIT_FAILED,
                           "found no manifest in %s; specify the directory that `kvapp client "
                           "backup` has written for all shards, or one shard's file with --shard",
                           word);
     }
-    int exit_status =
-        set == NULL || is_named(word, set->path) || later_log_check_set(set, all->typed)
-            ? EXIT_DONE
-            : EXIT_FAILED;
-    for (size_t i = 0; i < count && exit_status == EXIT_DONE; i++) {
-        exit_status = prepare(&all[i], word, set);
-    }
-    if (exit_status == EXIT_DONE && is_machine) {
-        exit_status = check_other_shards(set);
-    }
-    for (size_t i = 0; i < count && exit_status == EXIT_DONE; i++) {
-        exit_status = restore(&all[i], i == 0);
-    }
-    if (exit_status == EXIT_DONE) {
-        print_next_steps(all, count, word, set);
-    }
-    if (set != NULL) {
-        backup_set_close(&opened);
+    const int exit_status = restore_from(all, word, result == SET_FOUND ? &set : NULL);
+    if (result == SET_FOUND) {
+        backup_set_close(&set);
     }
     return exit_status;
 }
 
-/* Restores a data directory for each element of `servers`. */
-static int restore_servers(const struct options *typed, const struct options *servers, size_t count)
+static int restore_layout(struct layout *layout)
 {
-    const bool is_machine = servers != typed;
-    struct restoring *all = memory_new(count, sizeof *all);
-    int exit_status = EXIT_DONE;
-    for (size_t i = 0; i < count && exit_status == EXIT_DONE; i++) {
-        all[i].typed = typed;
-        exit_status = read_options(&all[i], &servers[i]);
+    const struct options *options = layout->options;
+    struct restoring *all = memory_new(SHARDS_MAX, sizeof *all);
+    struct withdrawn_file withdrawn;
+    for (size_t i = 0; i < SHARDS_MAX; i++) {
+        all[i].layout = layout;
+        all[i].shard = &layout->shards[i];
+        all[i].withdrawn = &withdrawn;
+        all[i].asked_revision = options_number(options, OPTION_NEW_REVISION);
+    }
+    int exit_status = restore_users_read(options->file, &withdrawn)
+                          ? EXIT_DONE
+                          : tool_error("restore", EXIT_FAILED, "%s", withdrawn.error);
+    if (exit_status == EXIT_DONE && layout->machine == NULL) {
+        exit_status = read_servers(all);
     }
     if (exit_status == EXIT_DONE) {
-        exit_status =
-            restore_from(all, count, (const char *)servers->arguments[0].data, is_machine);
+        exit_status = open_and_restore(all, (const char *)options->arguments[0].data);
     }
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < layout->count; i++) {
         buf_done(&all[i].membership);
         buf_done(&all[i].protections);
-        withdrawn_file_done(&all[i].withdrawn);
-        if (all[i].has_file) {
-            backup_file_close(&all[i].file);
-        }
+        close_backup(&all[i]);
     }
+    withdrawn_file_done(&withdrawn);
     free(all);
     return exit_status;
+}
+
+/* Returns NULL unless `kvapp server` would follow the machine's saved state. */
+static struct machine *load_enrolled(const struct options *options)
+{
+    char directory[PATH_MAX];
+    struct machine *machine = machine_load(options);
+    (void)snprintf(directory, sizeof directory, "%s", machine != NULL ? machine->file->path : "");
+    if (machine != NULL && machine->is_enrolled &&
+        (machine->file->settings[OPTION_MACHINE].line != 0 ||
+         access(machine->bundle_path, F_OK) == 0 || access(dirname(directory), W_OK) == 0)) {
+        return machine;
+    }
+    machine_free(machine);
+    return NULL;
 }
 
 int restore_main(const struct options *options)
@@ -560,23 +751,26 @@ int restore_main(const struct options *options)
     for (const struct option_text *at = options->texts.warnings; at != NULL; at = at->next) {
         (void)fprintf(stderr, "kvapp restore: %s\n", at->text);
     }
-    if (options->argument_count != 1) {
-        return tool_error("restore", EXIT_USAGE, "specify one backup: kvapp restore FILE");
+    const bool has_hosts = options_given(options, OPTION_ONTO);
+    if (has_hosts ? options->argument_count < 2 : options->argument_count != 1) {
+        return tool_error("restore", EXIT_USAGE,
+                          "specify one backup: kvapp restore FILE [--onto HOST...]");
     }
-    const struct config_file *file = options->file;
-    if (!config_file_has_sections(file) || options_given(options, OPTION_SHARD)) {
-        return restore_servers(options, options, 1);
-    }
-    struct options *servers = memory_new(SHARDS_MAX, sizeof *servers);
-    size_t count = 0;
-    for (unsigned shard = config_file_next_shard(file, 0); shard < SHARDS_MAX;
-         shard = config_file_next_shard(file, shard + 1)) {
-        options_of_shard(options, shard, &servers[count++]);
-    }
-    const int exit_status = restore_servers(options, servers, count);
-    for (size_t i = 0; i < count; i++) {
-        options_done(&servers[i]);
-    }
-    free(servers);
+    struct options of_machine = *options; /* Here, --witness concerns a host of --onto. */
+    of_machine.values[OPTION_WITNESS] = (struct option_value){0};
+    struct layout *layout = memory_new(1, sizeof *layout);
+    layout->options = options;
+    layout->machine = load_enrolled(&of_machine);
+    layout->has_shards = options_given(options, OPTION_SHARD);
+    layout->is_whole = !layout->has_shards;
+    const int exit_status =
+        has_hosts && layout->machine == NULL
+            ? tool_error("restore", EXIT_USAGE,
+                         "--onto needs a machine's file as --config; `kvapp init --restore "
+                         "HOST...` writes them. Otherwise, list the members with --cluster")
+            : restore_layout(layout);
+    machine_free(layout->machine);
+    layout_done(layout);
+    free(layout);
     return exit_status;
 }

@@ -47,7 +47,7 @@ static int write_facts(const char *directory, struct slice keys)
                : tool_error(tool, EXIT_FAILED, "%s cannot be written: %s", path, strerror(number));
 }
 
-int restore_revocations(const struct config_file *file, struct slice recorded,
+int restore_revocations(const struct config_file *file, struct slice recorded, struct slice known,
                         const char *directory, bool warns)
 {
     struct revoked_file revoked = {0};
@@ -56,19 +56,23 @@ int restore_revocations(const struct config_file *file, struct slice recorded,
                           : tool_error(tool, EXIT_FAILED, "%s", revoked.error);
     const bool has_list =
         file != NULL && revoked_read_comments(buf_slice(&file->text), &revoked.keys);
+    const bool knows_more = key_set_add(&revoked.keys, known);
     if (exit_status == EXIT_DONE && revoked.keys.size > 0) {
         exit_status = write_facts(directory, buf_slice(&revoked.keys));
     }
-    if (exit_status == EXIT_DONE && revoked.keys.size > 0) {
+    if (exit_status == EXIT_DONE && revoked.keys.size > 0 && file != NULL) {
         printf("Revoked keys that stay revoked: %zu, as listed in %s.\n",
-               revoked.keys.size / KEY_HASH_SIZE, revoked.exists ? revoked.path : file->path);
+               revoked.keys.size / KEY_HASH_SIZE,
+               knows_more       ? "this machine's saved state"
+               : revoked.exists ? revoked.path
+                                : file->path);
     }
     if (warns && !has_list && !revoked.exists &&
         (has_tls(file) || recorded_parse(recorded).tls.size > 0)) {
-        (void)fprintf(stderr,
-                      "kvapp restore: certificates that were revoked after this backup are valid "
-                      "again: once the cluster runs, run `kvapp client revoke reapply` on the "
-                      "administrator's machine\n");
+        (void)fprintf(
+            stderr, "kvapp restore: certificates that were revoked after this backup may be valid "
+                    "again: once the cluster runs, run `kvapp client revoke reapply` on the "
+                    "administrator's machine\n");
     }
     revoked_file_done(&revoked);
     return exit_status;
@@ -77,7 +81,7 @@ int restore_revocations(const struct config_file *file, struct slice recorded,
 /* ---- protections ---- */
 
 /* The record shows the first bytes of each key. */
-static bool embeds_recorded_authority(const struct config_file *file, struct slice recorded)
+bool restore_embeds_authority(const struct config_file *file, struct slice recorded)
 {
     struct buf blocks = {0};
     struct buf keys = {0};
@@ -126,7 +130,7 @@ static bool add_to_file(const char *path, const struct lost_protection *lost, si
     return is_saved;
 }
 
-void restore_protections(const struct config_file *file, struct slice recorded)
+void restore_protections(const struct config_file *file, struct slice recorded, bool is_of_cluster)
 {
     const struct recorded_protections old = recorded_parse(recorded);
     const struct recorded_protections present = protections_of(file);
@@ -134,7 +138,8 @@ void restore_protections(const struct config_file *file, struct slice recorded)
     struct buf text = {0};
     const size_t count = recorded_find_lost(&old, &present, lost);
     const bool is_of_init = file != NULL && file->key_line != 0;
-    const bool has_old_authority = is_of_init && embeds_recorded_authority(file, old.tls_ca);
+    const bool has_old_authority =
+        is_of_init && (is_of_cluster || restore_embeds_authority(file, old.tls_ca));
     recorded_put_lost(lost, count, &text);
     if (is_of_init && !has_old_authority && old.tls_ca.size > 0) {
         (void)fprintf(stderr,

@@ -12,12 +12,17 @@ struct kv;
  * backup's text of cluster/protections/recorded.h. */
 
 /* Stores the keys that were revoked after the backup in the data directory, or with `warns` says
- * that they are not known. Returns an exit status. */
-int restore_revocations(const struct config_file *file, struct slice recorded,
+ * that they are not known. `known` are those in the machine's saved state. Returns an exit status.
+ */
+int restore_revocations(const struct config_file *file, struct slice recorded, struct slice known,
                         const char *directory, bool warns);
 
-/* Adds the missing protections to a file of `kvapp init` with the old CA. Otherwise warns. */
-void restore_protections(const struct config_file *file, struct slice recorded);
+/* Adds the missing protections to a file of `kvapp init` with the old CA. Otherwise warns.
+ * `is_of_cluster`: the file is known to belong to the backup's cluster, whatever its CA. */
+void restore_protections(const struct config_file *file, struct slice recorded, bool is_of_cluster);
+
+/* Whether the file embeds one of the CAs in the recorded value of tls-ca. */
+bool restore_embeds_authority(const struct config_file *file, struct slice recorded);
 
 /* ---- users ---- */
 

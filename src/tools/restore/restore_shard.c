@@ -72,6 +72,11 @@ bool restore_shard_records(const struct shard_restore *restore, struct kv *kv, c
     } else if (restore->is_of_set) {
         split_forget(map);
     }
+    if (restore->directory != NULL) {
+        const uint64_t identity = restore->directory->rows[restore->number].identity;
+        split_store_directory(map, restore->directory,
+                              (struct shard_own){restore->number, identity});
+    }
     CHECK(shard_records_load(map));
     return true;
 }

@@ -5,13 +5,16 @@
 #include "kvapp/raft.h"
 
 struct kv;
+struct shard_directory;
 
 struct shard_restore {
     const char *name;    /* of the backup */
     uint64_t cluster_id; /* of the backup */
     /* Those of the new cluster, with the backup's feature level. A shard may need a higher one. */
     struct raft_membership *members;
-    bool has_shard; /* The option --shard is given. */
+    const struct shard_directory *directory; /* of the new cluster, or NULL */
+    unsigned number;
+    bool has_shard; /* The server gets the option --shard. */
     bool is_of_set;
 };
 

@@ -158,19 +158,6 @@ void cluster_directory_admin_path(const struct cluster_directory *directory,
     (void)snprintf(ret_path, CLUSTER_FILE_SIZE, "%s/" OPTIONS_ADMIN_FILE, directory->path);
 }
 
-unsigned cluster_directory_count_shards(const struct cluster_directory *directory)
-{
-    char path[CLUSTER_FILE_SIZE];
-    char error[OPTIONS_ERROR_SIZE];
-    struct config_file *file = NULL;
-    cluster_directory_admin_path(directory, path);
-    (void)config_file_read_first(path, error, sizeof error, &file);
-    const char *list = file == NULL ? NULL : (const char *)file->settings[OPTION_CLUSTER].text.data;
-    const size_t count = list == NULL ? 1 : address_list_count_shards(list);
-    config_file_free(file);
-    return count > 1 ? (unsigned)count : 0;
-}
-
 bool cluster_directory_server_path(const struct cluster_directory *directory, uint64_t id,
                                    char ret_path[CLUSTER_FILE_SIZE])
 {

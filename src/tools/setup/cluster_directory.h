@@ -69,9 +69,6 @@ static inline const char *cluster_directory_error(const struct cluster_directory
 void cluster_directory_admin_path(const struct cluster_directory *directory,
                                   char ret_path[CLUSTER_FILE_SIZE]);
 
-/* Returns the number of shards in the administrator's file, or 0 for a cluster without shards. */
-unsigned cluster_directory_count_shards(const struct cluster_directory *directory);
-
 /* Returns whether the file exists. */
 bool cluster_directory_server_path(const struct cluster_directory *directory, uint64_t id,
                                    char ret_path[CLUSTER_FILE_SIZE]);

@@ -2,7 +2,9 @@
 #include "tools/subcommands.h"
 
 #include "base/assert.h"
+#include "base/fixed_text.h"
 #include "base/memory.h"
+#include "config/program/clock.h"
 #include "config/program/config_save.h"
 #include "server/option_checks/server_check.h"
 #include "tools/common/exit_status.h"
@@ -15,12 +17,12 @@
 #include "tools/setup/shard_files.h"
 #include "tools/setup/withdrawn_file.h"
 
+#include <inttypes.h>
 #include <openssl/sha.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 static const char admin_name[] = "admin";
-static const char assemble_command[] = "    kvapp client shard assemble\n";
 
 struct init {
     struct cluster_directory directory;
@@ -29,6 +31,7 @@ struct init {
     struct address_list witnesses; /* the members that follow --witness, without their ids */
     struct option_set server;      /* the options for the servers' files */
     struct option_set admin;
+    bool restores; /* The files name no members, and the plan is only a guess for admin.conf. */
     char password[CLUSTER_PASSWORD_SIZE];
 };
 
@@ -66,6 +69,8 @@ static const char *refusal_of(const struct init *init, enum option_id id)
     case OPTION_BIND:
     case OPTION_CLUSTER:
     case OPTION_JOIN:
+    case OPTION_MACHINE:
+    case OPTION_RESTORE_ONTO:
         return "list the servers as arguments, as in `kvapp init db1 db2 db3`";
     case OPTION_TLS:
     case OPTION_TLS_CERT:
@@ -118,30 +123,40 @@ static int take_server_options(struct init *init, const struct options *options)
     return EXIT_DONE;
 }
 
-static void add_administrator(struct init *init)
+/* Chooses the password, and appends its hash and a zero byte. */
+static void choose_password(struct init *init, struct buf *out)
 {
     uint8_t hash[SHA256_DIGEST_LENGTH];
-    struct buf text = {0};
     cluster_password_new(init->password);
     (void)SHA256((const uint8_t *)init->password, strlen(init->password), hash);
-    buf_print(&text, "%s:", admin_name);
     for (size_t i = 0; i < sizeof hash; i++) {
-        buf_print(&text, "%02x", hash[i]);
+        buf_print(out, "%02x", hash[i]);
     }
-    buf_put_u8(&text, 0);
-    option_set_put(&init->server, OPTION_INITIAL_ADMIN, (const char *)text.data);
+    buf_put_u8(out, 0);
     option_set_put(&init->admin, OPTION_USER, admin_name);
+}
+
+static void add_administrator(struct init *init)
+{
+    struct buf text = {0};
+    buf_print(&text, "%s:", admin_name);
+    choose_password(init, &text);
+    option_set_put(&init->server, OPTION_INITIAL_ADMIN, (const char *)text.data);
     buf_done(&text);
 }
 
-static void write_list(const struct init *init, bool has_witnesses_last, struct buf *out)
+static void write_list(const struct init *init, bool is_for_admin, struct buf *out)
 {
     if (init->plan != NULL) {
         shard_plan_write_list(init->plan, out);
         return;
     }
     struct address_list listed = init->members;
-    for (size_t i = 0; i < listed.count && has_witnesses_last; i++) {
+    /* If the backup has shards, further hosts may have no member of shard 0. */
+    if (init->restores && is_for_admin && listed.count > SHARD_PLAN_MEMBERS) {
+        listed.count = SHARD_PLAN_MEMBERS - (init->witnesses.count > 0);
+    }
+    for (size_t i = 0; i < listed.count && is_for_admin; i++) {
         if (is_witness(init, i)) {
             host_list_move_last(&listed, init->members.at[i].id);
         }
@@ -254,18 +269,23 @@ static int write_files(struct init *init, const char *password, const char *old_
         err = certificate_directory_trust(&init->directory.signer.directory,
                                           slice_of_string(old_authorities));
     }
-    for (size_t i = 0; i < init->members.count && err == 0; i++) {
-        option_set_put_member(&init->server, &init->members.at[i]);
-        option_set_put(&init->server, OPTION_WITNESS, is_witness(init, i) ? "yes" : NULL);
-        err = cluster_directory_write_machine(&init->directory, &init->members.at[i], &init->server,
+    const struct server_list servers = servers_of(init);
+    const bool has_sections = init->plan != NULL && !init->restores;
+    for (size_t i = 0; i < servers.count && !has_sections && err == 0; i++) {
+        if (init->restores) {
+            option_set_put(&init->server, OPTION_MACHINE, servers.at[i].address);
+        } else {
+            option_set_put_member(&init->server, &servers.at[i]);
+            option_set_put(&init->server, OPTION_WITNESS, is_witness(init, i) ? "yes" : NULL);
+        }
+        err = cluster_directory_write_machine(&init->directory, &servers.at[i], &init->server,
                                               slice_of(NULL, 0));
     }
-    if (err == 0 && init->plan != NULL) {
+    if (err == 0 && has_sections) {
         err = shard_files_write(init->plan, &init->server, &init->directory);
     }
-    err = err != 0 ? err : write_ticket(init, password == init->password);
+    err = err != 0 ? err : write_ticket(init, password == init->password && !init->restores);
     err = err != 0 ? err : write_admin(init, password);
-    const struct server_list servers = servers_of(init);
     for (size_t i = 0; i < servers.count && err != 0; i++) {
         char path[CLUSTER_FILE_SIZE];
         if (cluster_directory_server_path(&init->directory, servers.at[i].id, path)) {
@@ -305,14 +325,6 @@ static void print_server_files(const struct init *init, const char *purpose)
     }
 }
 
-static void print_start(const struct init *init, const struct instructions *instructions)
-{
-    if (init->plan != NULL) {
-        shard_files_print_plan(init->plan);
-    }
-    instructions_print_start(instructions);
-}
-
 static void print_result(const struct init *init)
 {
     print_server_files(init, "of a new cluster");
@@ -320,7 +332,10 @@ static void print_result(const struct init *init)
                  "    %-16s the CA, which stays on this machine\n",
                  OPTIONS_ADMIN_FILE, admin_name, CLUSTER_CERTIFICATES "/");
     const struct instructions instructions = instructions_of(init);
-    print_start(init, &instructions);
+    if (init->plan != NULL) {
+        shard_files_print_plan(init->plan);
+    }
+    instructions_print_start(&instructions);
     (void)printf("\nThe servers wait for your first command, which founds the cluster. On this "
                  "machine,\n%screate a user for your application:\n\n",
                  init->plan != NULL ? "assign the slots, and " : "");
@@ -328,7 +343,7 @@ static void print_result(const struct init *init)
     (void)printf("%s    kvapp client user add app\n"
                  "\nTo open the cluster's web console in a browser:\n\n"
                  "    kvapp console\n",
-                 init->plan != NULL ? assemble_command : "");
+                 init->plan != NULL ? "    kvapp client shard assemble\n" : "");
 }
 
 static void print_warnings(const struct init *init)
@@ -364,26 +379,25 @@ static int open_directory(struct init *init, const struct options *options, cons
                : tool_error("init", EXIT_USAGE, "%s", cluster_directory_error(&init->directory));
 }
 
-static int take_servers(struct init *init, const struct options *options, const char *path)
+static int take_servers(struct init *init, const struct options *options, unsigned shard_count)
 {
     char error[OPTIONS_ERROR_SIZE];
-    if (open_directory(init, options, path, options_string(options, OPTION_NAMES)) != EXIT_DONE) {
-        return EXIT_USAGE;
-    }
     if (options->argument_count == 0) {
         return tool_error("init", EXIT_USAGE, "%s", refusal_of(init, OPTION_CLUSTER));
     }
     const uint32_t offset = (uint32_t)options_number(options, OPTION_CLIENT_PORT_OFFSET);
-    /* A backup is restored into as many shards as it has. */
-    const unsigned shard_count =
-        options_given(options, OPTION_RESTORE) && !options_given(options, OPTION_SHARDS)
-            ? cluster_directory_count_shards(&init->directory)
-            : (unsigned)options_number(options, OPTION_SHARDS);
     int err = 0;
     if (shard_count > 0) {
         init->plan = memory_new(1, sizeof *init->plan);
         err = shard_plan_make(init->plan, shard_count, options->arguments, options->argument_count,
                               offset, error, sizeof error);
+        if (err == 0 && !init->restores &&
+            init->plan->machines.count > (size_t)shard_count * SHARD_PLAN_MEMBERS) {
+            err = EXPLAINED(KV_ERR_INVALID, error, sizeof error,
+                            "%u shards with three members each need at most %u hosts; list fewer "
+                            "hosts, or use more shards",
+                            shard_count, shard_count * SHARD_PLAN_MEMBERS);
+        }
     } else {
         err = host_list_parse_roles(options->arguments, options->argument_count, &init->members,
                                     &init->witnesses, error, sizeof error);
@@ -396,7 +410,9 @@ static int take_servers(struct init *init, const struct options *options, const 
 
 static int create(struct init *init, const struct options *options, const char *path)
 {
-    int exit_status = take_servers(init, options, path);
+    const unsigned shard_count = (unsigned)options_number(options, OPTION_SHARDS);
+    int exit_status = open_directory(init, options, path, options_string(options, OPTION_NAMES));
+    exit_status = exit_status != EXIT_DONE ? exit_status : take_servers(init, options, shard_count);
     exit_status = exit_status != EXIT_DONE ? exit_status : take_server_options(init, options);
     if (exit_status != EXIT_DONE) {
         return exit_status;
@@ -446,6 +462,8 @@ static int inherit_from_directory(struct init *init)
             option_set_done(&init->server);
             option_set_inherit(&init->server, file);
         }
+        buf_clear(&init->directory.model);
+        config_copy_blocks(buf_slice(&file->text), &init->directory.model);
         if (config_file_next_shard(file, 0) == 0) { /* Only shard 0 has a port for etcd. */
             shard_files_inherit_ports(&ports, file);
         }
@@ -457,58 +475,112 @@ static int inherit_from_directory(struct init *init)
         raise_ids(init->plan->machines.at, init->plan->machines.count, highest);
     }
     raise_ids(init->members.at, init->members.count, highest);
+    return EXIT_DONE;
+}
+
+/* If the administrator's file is lost, the restore gives that user a new password. */
+static bool reset_password(struct init *init, struct withdrawn_file *withdrawn)
+{
+    struct buf rules = {0};
+    buf_print(&rules, "on #");
+    choose_password(init, &rules);
+    rules.size--;
+    buf_print(&rules, " ~* &* +@all");
+    (void)withdrawn_file_note(withdrawn, slice_of_string(admin_name), slice_of_string("unknown"),
+                              buf_slice(&rules), clock_wall_us() / 1000);
+    buf_done(&rules);
+    return withdrawn_file_save(withdrawn);
+}
+
+/* Adds the revoked keys and the changed users to the files. */
+static int add_withdrawals(struct init *init, const char *admin_path, bool has_admin)
+{
     struct revoked_file revoked;
-    cluster_directory_admin_path(&init->directory, path);
-    const bool is_read = revoked_file_open(&revoked, path);
+    const bool is_read = revoked_file_open(&revoked, admin_path);
     revoked_put_comments(buf_slice(&revoked.keys), &init->directory.server_comments);
     revoked_file_done(&revoked);
     if (!is_read) {
         return tool_error("init", EXIT_FAILED, "%s", revoked.error);
     }
     struct withdrawn_file withdrawn;
-    const bool has_users = withdrawn_file_open(&withdrawn, path);
+    const bool has_users = withdrawn_file_open(&withdrawn, admin_path) &&
+                           (has_admin || reset_password(init, &withdrawn));
     withdrawn_put_comments(&withdrawn, &init->directory.server_comments);
     withdrawn_file_done(&withdrawn);
     return has_users ? EXIT_DONE : tool_error("init", EXIT_FAILED, "%s", withdrawn.error);
 }
 
+static void add_hosts(struct init *init)
+{
+    const struct server_list servers = servers_of(init);
+    struct buf text = {0};
+    for (size_t i = 0; i < servers.count; i++) {
+        const bool has_flag = init->plan != NULL
+                                  ? init->plan->has_witnesses && i + 1 == servers.count
+                                  : is_witness(init, i);
+        buf_print(&text, "%s%s%" PRIu64 "=%s", i == 0 ? "" : " ", has_flag ? "--witness " : "",
+                  servers.at[i].id, servers.at[i].address);
+    }
+    buf_put_u8(&text, 0);
+    option_set_put(&init->server, OPTION_RESTORE_ONTO, (const char *)text.data);
+    buf_done(&text);
+}
+
+/* The backup decides on the shards. But only shards that the administrator's file lists can be
+ * restored one by one and assembled, so the file keeps its number of lists. */
+static unsigned guess_shards(const struct options *options, const struct config_file *admin)
+{
+    const char *lists =
+        admin == NULL ? NULL : (const char *)admin->settings[OPTION_CLUSTER].text.data;
+    const unsigned count = options_given(options, OPTION_SHARDS)
+                               ? (unsigned)options_number(options, OPTION_SHARDS)
+                           : lists != NULL ? (unsigned)address_list_count_shards(lists)
+                                           : 1;
+    return count > 1 ? count : 0;
+}
+
 static int prepare_restore(struct init *init, const struct options *options, const char *path)
 {
-    int exit_status = take_servers(init, options, path);
-    if (exit_status == EXIT_DONE && init->witnesses.count > 0) {
-        return tool_error("init", EXIT_USAGE,
-                          "a witness is not restored: list only the data members, and afterwards "
-                          "run `kvapp client member add --witness HOST`");
+    char admin_path[CLUSTER_FILE_SIZE];
+    char error[OPTIONS_ERROR_SIZE];
+    struct config_file *admin = NULL;
+    init->restores = true;
+    if (open_directory(init, options, path, options_string(options, OPTION_NAMES)) != EXIT_DONE) {
+        return EXIT_USAGE;
     }
-    if (exit_status == EXIT_DONE && !cluster_directory_exists(init->directory.path)) {
+    if (!cluster_directory_has_certificate(init->directory.path, "ca-key")) {
         return tool_error("init", EXIT_FAILED,
-                          "--restore needs the directory of the old cluster, with its CA, but %s "
-                          "is none. Specify it with --dir. If it is lost, omit --restore",
+                          "--restore needs the CA of the old cluster, but %s has none. Specify its "
+                          "directory with --dir. If it is lost, omit --restore",
                           init->directory.path);
     }
-    if (exit_status == EXIT_DONE && init->plan != NULL &&
-        init->plan->shard_count != cluster_directory_count_shards(&init->directory)) {
-        return tool_error("init", EXIT_USAGE,
-                          "a restore cannot change the number of shards; omit --shards");
-    }
+    cluster_directory_admin_path(&init->directory, admin_path);
+    const bool has_admin = access(admin_path, F_OK) == 0;
+    (void)config_file_read_first(admin_path, error, sizeof error, &admin);
+    int exit_status = take_servers(init, options, guess_shards(options, admin));
+    config_file_free(admin);
     exit_status = exit_status != EXIT_DONE ? exit_status : inherit_from_directory(init);
     exit_status = exit_status != EXIT_DONE ? exit_status : take_server_options(init, options);
     if (exit_status != EXIT_DONE) {
         return exit_status;
     }
     add_own_options(init);
+    add_hosts(init);
     exit_status = check_servers(init, options);
-    exit_status = exit_status != EXIT_DONE ? exit_status : write_files(init, NULL, NULL);
+    exit_status =
+        exit_status != EXIT_DONE ? exit_status : add_withdrawals(init, admin_path, has_admin);
+    exit_status = exit_status != EXIT_DONE
+                      ? exit_status
+                      : write_files(init, has_admin ? NULL : init->password, NULL);
     if (exit_status == EXIT_DONE) {
         struct instructions instructions = instructions_of(init);
-        instructions.restores = true;
+        instructions.restores = instructions.has_shards = true;
         print_server_files(init, "for a restore");
-        print_start(init, &instructions);
-        if (init->plan != NULL) {
-            (void)printf("\nThen, on this machine, make the shards serve their slots:\n\n");
-            instructions_print_environment(&instructions);
-            (void)fputs(assemble_command, stdout);
+        if (!has_admin) {
+            (void)printf("    %-16s a new password, which the restore gives to the user %s\n",
+                         OPTIONS_ADMIN_FILE, admin_name);
         }
+        instructions_print_start(&instructions);
     }
     return exit_status;
 }

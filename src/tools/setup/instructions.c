@@ -122,7 +122,7 @@ void instructions_print_start(const struct instructions *instructions)
         "\nStart kvapp on %s in one of three ways.\n"
         "With the binary%s:\n\n"
         "    kvapp server --config kvapp.conf\n\n"
-        "With the Debian package, run `sudo kvapp join` instead, which also starts the service.\n\n"
+        "With the Debian package, run `sudo kvapp join` instead, which %s.\n\n"
         "In a container:\n\n"
         "    sudo install -d -o 65532 /etc/kvapp\n"
         "    sudo install -o 65532 -m 600 kvapp.conf /etc/kvapp/\n"
@@ -130,8 +130,9 @@ void instructions_print_start(const struct instructions *instructions)
         "        --volume /etc/kvapp:/etc/kvapp --volume kvapp:/data%s \\\n"
         "        --env KVAPP_CONFIG=/etc/kvapp/kvapp.conf kvapp:%s\n",
         instructions->servers.count == 1 ? "that machine" : "each machine",
-        data_dir_clause(instructions->data_dir), container_listen_option(instructions),
-        KVAPP_VERSION);
+        data_dir_clause(instructions->data_dir),
+        instructions->restores ? "prints the next steps" : "also starts the service",
+        container_listen_option(instructions), KVAPP_VERSION);
 }
 
 void instructions_print_update(const struct instructions *instructions)

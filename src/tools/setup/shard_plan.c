@@ -108,12 +108,8 @@ static int parse_machines(struct shard_plan *plan, const struct slice *words, si
             return KV_ERR_INVALID;
         }
     }
-    const size_t needed = (size_t)plan->shard_count * SHARD_PLAN_MEMBERS;
-    if (machines->count > needed) {
-        return EXPLAINED(KV_ERR_INVALID, error, error_size,
-                         "%u shards with three members each need at most %zu hosts; list fewer "
-                         "hosts, or use more shards",
-                         plan->shard_count, needed);
+    if (machines->count > (size_t)SHARDS_MAX * SHARD_PLAN_MEMBERS) {
+        return EXPLAINED(KV_ERR_INVALID, error, error_size, "there are too many hosts");
     }
     if (plan->has_witnesses && machines->count < SHARD_PLAN_MEMBERS) {
         return EXPLAINED(KV_ERR_INVALID, error, error_size,

@@ -8,7 +8,7 @@
  *     shard 2    witness    leader     data        port 8082
  *
  * No machine has two members of one shard. The numbers of data members on any two machines differ
- * by at most one. A machine's id is the node id of all its members.
+ * by at most one. A machine may have no member. A machine's id is the node id of all its members.
  */
 #ifndef TOOLS_SETUP_SHARD_PLAN_H
 #define TOOLS_SETUP_SHARD_PLAN_H
