@@ -71,7 +71,6 @@ static void describe_shards(const struct kvapp_node *node, const struct map *map
     if (map->shard.is_set) {
         struct shard_directory *stored = shard_directory_decode(shard_stored_directory(map));
         response->shard_count = (uint32_t)stored->count;
-        response->split_ticket = shard_stored_split(map).ticket;
         free(stored);
     }
     const struct shard_directory *directory = features_shard_directory(node);
@@ -207,7 +206,8 @@ bool assignment_reply(struct inbound *inbound, struct slice payload)
         return false;
     }
     const struct map *map = kv_map(node_kv(node));
-    if (map == NULL) {
+    /* An agent would take a response without members for one from below LEVEL_MACHINES. */
+    if (map == NULL || raft_membership(node->core.raft)->membership.count == 0) {
         return false;
     }
     machines_describe(map, &exchange.description);

@@ -97,7 +97,7 @@ static bool add_members(const struct split_wish *wish, unsigned child, struct sp
                       wish->parent, parent->member_count, MEMBERS_MAX);
     }
     size_t data_count = 0;
-    uint64_t id = (uint64_t)child * IDS_PER_SHARD;
+    uint64_t id = larger((uint64_t)child * IDS_PER_SHARD, wish->used_id);
     for (size_t i = 0; i < wish->member_count; i++) {
         if (!check_address(&plan->after, wish->members[i].address, plan)) {
             return false;

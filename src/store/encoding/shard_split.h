@@ -19,6 +19,7 @@ struct split_wish {
     /* The new servers, whose ids are chosen. The first data member leads first. */
     size_t member_count;
     struct shard_member members[MEMBERS_MAX];
+    uint64_t used_id;  /* Their ids are higher. */
     const bool *slots; /* for each slot, whether it moves; NULL: the upper half of the parent's */
 };
 

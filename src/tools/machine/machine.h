@@ -26,7 +26,6 @@ struct machine_member {
     bool is_of_shard;           /* It gets the option --shard. */
     uint32_t owner;             /* the shard whose membership has it: during a split, the parent */
     uint64_t index;             /* of the newest response with this member */
-    uint64_t split_ticket;      /* of that response */
     uint64_t generation;        /* changes when the process must restart */
     struct address_list peers;  /* that membership */
 };

@@ -93,7 +93,6 @@ static void take_member(struct machine *machine, const struct assignment_respons
                        (member->is_of_shard && response->shard_count == 0),
         .owner = response->shard,
         .index = response->index,
-        .split_ticket = response->split_ticket,
         .generation = member->generation,
     };
     if (next.placement.machine[0] == '\0') {
@@ -127,7 +126,9 @@ static void take_shard(struct machine *machine, unsigned shard,
     const struct assigned_member *same = find_member(response, shard, member->placement.id);
     const bool is_confirmed =
         member->placement.id != 0 && member->placement.cluster_id == response->cluster_id;
-    if (member->is_removed || (is_confirmed && response->index < member->index) ||
+    /* A parent and its children have the same cluster id, but not the same log. */
+    const bool is_stale = member->owner != response->shard || response->index < member->index;
+    if (member->is_removed || (is_confirmed && is_stale) ||
         (member->placement.id == 0 && own == NULL)) {
         return;
     }
@@ -135,10 +136,7 @@ static void take_shard(struct machine *machine, unsigned shard,
     if (identity.node_id != 0 && identity.cluster_id != response->cluster_id) {
         return;
     }
-    /* The next split gives its new servers the ids of a cancelled one. */
-    const bool is_cancelled =
-        shard != response->shard && member->split_ticket != response->split_ticket;
-    if (is_confirmed && (same == NULL || is_cancelled)) {
+    if (is_confirmed && same == NULL) {
         machine_log(machine, shard, KVAPP_LOG_INFO, "node %" PRIu64 " was removed from the cluster",
                     member->placement.id);
         member->is_removed = true;

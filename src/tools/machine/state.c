@@ -66,7 +66,6 @@ static void member_fields(struct codec *codec, struct machine_member *member)
         placement_fields(codec, &member->placement);
         codec_enum(codec, &member->owner, SHARDS_MAX);
         codec_u64(codec, &member->index);
-        codec_u64(codec, &member->split_ticket);
         codec_u64(codec, &member->generation);
         list_fields(codec, &member->peers);
     }

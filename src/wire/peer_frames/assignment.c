@@ -28,7 +28,6 @@ static void assignment_response_fields(struct codec *codec, struct assignment_re
     codec_u64(codec, &response->cluster_id);
     codec_u64(codec, &response->index);
     codec_u64(codec, &response->leader);
-    codec_u64(codec, &response->split_ticket);
     codec_count(codec, &response->member_count, MEMBERS_MAX);
     for (size_t i = 0; i < response->member_count; i++) {
         placement_fields(codec, &response->members[i].placement);

@@ -32,8 +32,7 @@ struct assignment_response {
     /* The applied index of a leader whose membership is committed. Otherwise 0: then `members` says
      * only whom else to ask. */
     uint64_t index;
-    uint64_t leader;       /* 0: unknown */
-    uint64_t split_ticket; /* tells the new servers of a split from those of a cancelled one */
+    uint64_t leader; /* 0: unknown */
     size_t member_count;
     struct assigned_member members[MEMBERS_MAX]; /* including the new servers of a split */
     struct slice lists; /* the members of all shards, as for --cluster; empty: unknown */

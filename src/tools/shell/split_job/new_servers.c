@@ -39,10 +39,12 @@ static bool parent_replaces_lost(const struct split_job *job)
 enum exit_status split_choose_machines(struct split_job *job)
 {
     struct machines *machines = &job->machines;
-    if (machines->cli != NULL) {
+    if (job->placements[0].id != 0) {
         return EXIT_DONE;
     }
-    enum exit_status exit_status = machines_open(machines, job->cli, job->clients[job->parent]);
+    enum exit_status exit_status =
+        machines->cli != NULL ? EXIT_DONE
+                              : machines_open(machines, job->cli, job->clients[job->parent]);
     struct kvapp_peers chosen = {0};
     for (size_t i = 0; i < job->row.member_count && exit_status == EXIT_DONE; i++) {
         const struct shard_member *member = &job->row.members[i];

@@ -2,6 +2,7 @@
  * store/encoding/shard_split.c. */
 #include "tools/shell/split_job/job.h"
 
+#include "base/amounts.h"
 #include "base/fixed_text.h"
 #include "base/memory.h"
 #include "base/number.h"
@@ -170,6 +171,24 @@ static enum exit_status list_members(struct split_job *job, struct shard_directo
     return status == 0 ? EXIT_DONE : cli_show_error(job->cli, status);
 }
 
+/* A machine that has missed a cancellation restarts its old server. With its old id, that server
+ * would join this split, perhaps with the log of another parent. */
+static enum exit_status skip_used_ids(struct split_job *job)
+{
+    struct machines *machines = &job->machines;
+    enum exit_status exit_status =
+        machines_open(machines, job->cli, job->clients[job->wish.parent]);
+    for (size_t i = 1; i <= job->count && machines->is_described && exit_status == EXIT_DONE; i++) {
+        /* The parent's description comes last, and stays. */
+        struct kvapp_client *client = job->clients[(job->wish.parent + i) % job->count];
+        const int status = machines_read(client, &machines->description);
+        exit_status = status == 0 ? EXIT_DONE : cli_show_error(job->cli, status);
+        job->wish.used_id = larger(job->wish.used_id,
+                                   machines_highest_id(machines, (unsigned)job->count, INT32_MAX));
+    }
+    return exit_status;
+}
+
 enum exit_status split_make_plan(struct split_job *job)
 {
     struct shard_directory *taken = memory_new(1, sizeof *taken);
@@ -177,6 +196,7 @@ enum exit_status split_make_plan(struct split_job *job)
     /* Otherwise the planner refuses the split. */
     if (exit_status == EXIT_DONE && job->wish.parent < job->count && job->count < SHARDS_MAX) {
         exit_status = choose_ports(job, taken);
+        exit_status = exit_status != EXIT_DONE ? exit_status : skip_used_ids(job);
     }
     free(taken);
     if (exit_status != EXIT_DONE) {
