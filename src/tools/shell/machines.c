@@ -258,10 +258,28 @@ static void put_data_dir(struct option_set *options, const char *inherited)
     buf_done(&path);
 }
 
+/* Moves the options of a shard's member into a section, which release 0.8 can run too. */
+static void put_section(struct option_set *options, struct buf *out)
+{
+    static const enum option_id of_member[] = {OPTION_NODE_ID,   OPTION_BIND,     OPTION_JOIN,
+                                               OPTION_WITNESS,   OPTION_PRIORITY, OPTION_LISTEN,
+                                               OPTION_HTTP_PORT, OPTION_ETCD_PORT};
+    struct option_set section = {0};
+    buf_print(out, "\n[shard %s]\n", options->at[OPTION_SHARD]);
+    option_set_put(options, OPTION_SHARD, NULL);
+    for (size_t i = 0; i < sizeof of_member / sizeof of_member[0]; i++) {
+        option_set_put(&section, of_member[i], options->at[of_member[i]]);
+        option_set_put(options, of_member[i], NULL);
+    }
+    option_set_write_lines(&section, out);
+    option_set_done(&section);
+}
+
 static int write_new_file(struct machines *machines, const struct listed_member *machine,
                           const struct option_set *inherited)
 {
     struct option_set options = {0};
+    struct buf section = {0};
     option_set_put_all(&options, inherited);
     put_data_dir(&options, inherited->at[OPTION_DATA_DIR]);
     if (options.at[OPTION_NODE_ID] == NULL) {
@@ -272,13 +290,16 @@ static int write_new_file(struct machines *machines, const struct listed_member 
         option_set_put(&options, OPTION_SHARD, NULL);
         option_set_put(&options, OPTION_PRIORITY, NULL);
         free(lists);
+    } else if (options.at[OPTION_SHARD] != NULL) {
+        put_section(&options, &section);
     }
     if (strcmp(options.at[OPTION_DATA_DIR], CONFIG_AUTO_DATA_DIR) != 0) {
         machines->files.data_dir = "";
     }
-    const int err =
-        cluster_directory_write_machine(&machines->directory, machine, &options, slice_of(NULL, 0));
+    const int err = cluster_directory_write_machine(&machines->directory, machine, &options,
+                                                    buf_slice(&section));
     option_set_done(&options);
+    buf_done(&section);
     return err;
 }
 
@@ -362,14 +383,23 @@ enum exit_status machines_place(struct machines *machines, const struct placemen
                       "The machine %s starts node %" PRIu64 " as soon as kvapp runs there.\n",
                       member->machine, member->id);
     }
-    if (!machines->has_directory || (is_known && !needs_file)) {
-        return EXIT_DONE;
-    }
+    return machines->has_directory && (!is_known || needs_file)
+               ? machines_create_file(machines, member, options)
+               : EXIT_DONE;
+}
+
+enum exit_status machines_create_file(struct machines *machines, const struct placement *member,
+                                      const struct option_set *options)
+{
+    struct output *output = &machines->cli->output;
+    const bool is_known = has_reported(machines, member->machine);
     char path[CLUSTER_FILE_SIZE];
     const uint64_t number = choose_number(machines, member);
+    /* In a trial, the machine runs with this very file, whose sections locate its data. */
+    const bool keeps_options =
+        cluster_directory_server_path(&machines->directory, number, path) && is_known;
     const enum exit_status exit_status =
-        machines_write_file(machines, member->machine, number, options);
-    (void)cluster_directory_server_path(&machines->directory, number, path);
+        machines_write_file(machines, member->machine, number, keeps_options ? NULL : options);
     if (exit_status == EXIT_DONE && !output->json) {
         (void)fprintf(output->out,
                       is_known ? "Only if it has lost its file, continue with %s, for node %" PRIu64

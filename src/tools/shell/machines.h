@@ -46,6 +46,10 @@ enum exit_status machines_choose(struct machines *machines, const struct kvapp_p
 enum exit_status machines_place(struct machines *machines, const struct placement *member,
                                 const struct option_set *options, bool needs_file);
 
+/* Writes a file for the member's machine, and says so. */
+enum exit_status machines_create_file(struct machines *machines, const struct placement *member,
+                                      const struct option_set *options);
+
 /* Issues a new key for a machine, and writes it into the file with this number. A new file gets the
  * `options`. Without them, an existing file keeps its own. */
 enum exit_status machines_write_file(struct machines *machines, const char *name, uint64_t number,

@@ -117,6 +117,7 @@ static enum exit_status choose_port(struct cli *cli, struct new_member *new,
     char wanted[ADDRESS_SIZE_MAX];
     memcpy(wanted, address, sizeof wanted);
     shards->rows[new->placement.shard].member_count = 0;
+    new->shares_host = machine_room_has_host(shards, new->placement.shard, address);
     return machine_room_find_port(shards, cli->connection->options.client_port_offset, address) &&
                    (!new->has_port || strcmp(wanted, address) == 0)
                ? EXIT_DONE
@@ -211,7 +212,7 @@ static void inherit_role(struct new_member *new)
 static enum exit_status find_place(struct cli *cli, struct new_member *new)
 {
     struct shard_report report = {0};
-    if (cli->connection == NULL || !new->machines.is_described) {
+    if (cli->connection == NULL || !(new->machines.is_described || new->machines.has_directory)) {
         new->is_sharded = cli->connection != NULL && cli->connection->options.has_shard;
         new->placement.shard = new->is_sharded ? cli->connection->options.shard : 0;
         return choose_port(cli, new, NULL);
@@ -369,18 +370,16 @@ static const struct kvapp_peer *find_contact(const struct kvapp_peers *peers,
 }
 
 /* Until `upgrade finish`, a new machine's file names its member, so release 0.8 can run it too. */
-static enum exit_status write_first_file(struct cli *cli, struct new_member *new)
+static enum exit_status write_first_file(struct new_member *new)
 {
-    char path[CLUSTER_FILE_SIZE];
-    struct machines *machines = &new->machines;
-    const enum exit_status exit_status =
-        machines_write_file(machines, new->member.address, new->member.id, &new->options);
-    (void)cluster_directory_server_path(&machines->directory, new->member.id, path);
-    if (exit_status == EXIT_DONE && !cli->output.json) {
-        (void)fprintf(cli->output.out, "Created %s for node %" PRIu64 " at %s.\n", path,
-                      new->member.id, new->member.address);
-    }
-    return exit_status;
+    char number[16];
+    struct placement *placement = &new->placement;
+    (void)snprintf(number, sizeof number, "%" PRIu32, placement->shard);
+    option_set_put(&new->options, OPTION_SHARD, new->is_sharded ? number : NULL);
+    placement->id = new->member.id;
+    memcpy(placement->address, new->member.address, ADDRESS_SIZE_MAX);
+    memcpy(placement->machine, new->member.address, ADDRESS_SIZE_MAX);
+    return machines_create_file(&new->machines, placement, &new->options);
 }
 
 static enum exit_status advise_operator(struct cli *cli, struct new_member *new,
@@ -403,8 +402,8 @@ static enum exit_status advise_operator(struct cli *cli, struct new_member *new,
     option_set_put(&new->options, OPTION_WITNESS, new->is_witness ? "yes" : NULL);
     option_set_put_member(&new->options, &new->member);
     option_set_put(&new->options, OPTION_JOIN, contact->address);
-    if (new->machines.has_directory && !new->is_sharded) {
-        return write_first_file(cli, new);
+    if (new->machines.has_directory && !new->shares_host) {
+        return write_first_file(new);
     }
     if (!cli->output.json && (new->needs_section || new->machines.has_directory)) {
         start_advice_print_section(cli, new);

@@ -20,6 +20,7 @@ struct new_member {
     bool has_chosen_id;
     bool is_added; /* A member with this id and address exists: this is a rerun. */
     bool is_advised;
+    bool shares_host; /* with a member of another shard */
     bool is_sharded;
     struct machines machines;
     struct placement placement;

@@ -47,6 +47,19 @@ bool machine_room_find_port(const struct shard_directory *shards, uint32_t offse
     return is_found;
 }
 
+bool machine_room_has_host(const struct shard_directory *shards, unsigned own, const char *address)
+{
+    for (size_t shard = 0; shard < shards->count; shard++) {
+        const struct shard_row *row = &shards->rows[shard];
+        for (size_t i = 0; i < row->member_count && shard != own; i++) {
+            if (host_is_same(row->members[i].address, address)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 /* ---- memory and disk space ---- */
 
 struct member_needs member_needs_of(const struct kvapp_reply *info)

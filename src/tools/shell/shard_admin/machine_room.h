@@ -14,6 +14,9 @@ bool machine_place_parse(struct cli *cli, struct slice word, const char *example
 bool machine_room_find_port(const struct shard_directory *shards, uint32_t offset,
                             char address[ADDRESS_SIZE_MAX]);
 
+/* Whether a shard other than `own` has a member on the host of `address`. */
+bool machine_room_has_host(const struct shard_directory *shards, unsigned own, const char *address);
+
 /* What a new member of a shard needs, in bytes. */
 struct member_needs {
     uint64_t memory; /* for the keys and indexes, unless it is a witness */

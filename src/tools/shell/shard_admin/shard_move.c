@@ -260,15 +260,7 @@ static void print_plan(const struct cli *cli, const struct move *move)
 /* Whether the old machine still has a server. The directory may not know of this move yet. */
 static bool stays_in_use(const struct move *move)
 {
-    for (size_t shard = 0; shard < move->shards->count; shard++) {
-        const struct shard_row *row = &move->shards->rows[shard];
-        for (size_t i = 0; i < row->member_count && shard != move->shard; i++) {
-            if (host_is_same(row->members[i].address, move->from.address)) {
-                return true;
-            }
-        }
-    }
-    return false;
+    return machine_room_has_host(move->shards, move->shard, move->from.address);
 }
 
 static void print_cleanup(const struct cli *cli, const struct move *move)
