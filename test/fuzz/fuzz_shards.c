@@ -1,8 +1,10 @@
-/* Reads any bytes as a directory of shards, a page of shared items, and a shard's part of a search.
- * A directory that is accepted means the same after it was encoded again. */
+/* Reads any bytes as a directory of shards, a page of shared items, a shard's part of a search, and
+ * a description of machines. A directory that is accepted means the same after it was encoded
+ * again. */
 #include "base/assert.h"
 #include "search/state/aggregate/datum.h"
 #include "search/state/merge/part.h"
+#include "store/encoding/description.h"
 #include "store/encoding/shard_directory.h"
 #include "store/slots/shared_items.h"
 
@@ -37,8 +39,28 @@ static void read_search_part(struct slice body)
     }
 }
 
+/* The bytes are one item, and then all of them. */
+static void read_description(struct slice bytes)
+{
+    struct machine_record record;
+    struct placement placement;
+    struct buf again = {0};
+    if (machine_record_decode(bytes, &record)) {
+        machine_record_encode(&record, &again);
+    } else if (placement_decode(bytes, &placement)) {
+        placement_encode(&placement, &again);
+    }
+    CHECK(again.size == 0 || slice_equal(buf_slice(&again), bytes));
+    buf_done(&again);
+    placement = (struct placement){.id = 1, .address = "a:1"};
+    (void)description_authorities(bytes);
+    (void)description_find_machine(bytes, "a:1", &record);
+    (void)description_find_placement(bytes, &placement);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
+    read_description(slice_of(data, size));
     (void)shared_items_page_is_valid(slice_of(NULL, 0), slice_of(data, size));
     read_search_part(slice_of(data, size));
     struct shard_directory *directory = shard_directory_decode(slice_of(data, size));

@@ -11,7 +11,7 @@ foreach file : [
     'kv/test_kv_snapshot.c', 'kv/test_kv_snapshot_load.c',
     'large_values/test_kv_large_strings.c', 'large_values/test_kv_uploads.c',
     'large_values/test_large_elements.c',
-    'records/test_kv_backups.c',
+    'records/test_kv_backups.c', 'records/test_kv_machines.c',
     'slots/test_kv_shards.c', 'slots/test_kv_split.c',
     'strings/test_kv_compare.c',
     'tree/test_elements.c', 'tree/test_elements_diff.c', 'tree/test_items.c',

@@ -12,6 +12,7 @@
 #include "wire/native_frames/log.h"
 #include "wire/native_frames/native.h"
 #include "wire/native_frames/timeline.h"
+#include "wire/peer_frames/assignment.h"
 #include "wire/peer_frames/forward.h"
 #include "wire/peer_frames/leases.h"
 #include "wire/peer_frames/peer.h"
@@ -94,6 +95,8 @@ enum message_kind {
     MESSAGE_FOUND_RESPONSE,
     MESSAGE_SHARD_QUERY,
     MESSAGE_SHARD_QUERY_RESULT,
+    MESSAGE_ASSIGNMENT_REQUEST = FRAME_ASSIGNMENT_REQUEST,
+    MESSAGE_ASSIGNMENT_RESPONSE,
     MESSAGE_KIND_COUNT,
 };
 
@@ -167,6 +170,8 @@ struct message {
         struct log_response log_answer;
         struct admission_request admission;
         struct admission_response admission_answer;
+        struct assignment_request assignment;
+        struct assignment_response assignment_answer;
     };
     struct slice entries; /* of an append */
 };

@@ -1,5 +1,6 @@
 #include "shard_messages.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 STATIC_CHECK((int)MESSAGE_SHARD_RELAY_RESULT == (int)FRAME_SHARD_RELAY_RESULT,
@@ -36,6 +37,63 @@ static void any_status(struct prng *prng, struct shard_status *status)
                    prng_chance(prng, 1, 2) ? "" : "https://db1:9080");
 }
 
+static struct placement any_placement(struct prng *prng)
+{
+    struct placement placement = {.shard = (uint32_t)prng_between(prng, 0, SHARDS_MAX - 1)};
+    placement.id = prng_next(prng) | 1;
+    placement.cluster_id = prng_next(prng);
+    placement.is_witness = prng_chance(prng, 1, 2);
+    placement.priority = (uint32_t)prng_next(prng);
+    placement.etcd_port = (uint16_t)prng_next(prng);
+    (void)snprintf(placement.address, ADDRESS_SIZE_MAX, "db%" PRIu32 ":8081", placement.shard);
+    (void)snprintf(placement.machine, ADDRESS_SIZE_MAX, "%s",
+                   prng_chance(prng, 1, 2) ? "" : "[::1]:8080");
+    return placement;
+}
+
+static struct slice any_keys(struct prng *prng, struct buf *arena)
+{
+    const struct slice bytes = any_text(prng, arena, 0);
+    return slice_of(bytes.data, bytes.size - bytes.size % KEY_HASH_SIZE);
+}
+
+static void any_assignment_request(struct prng *prng, struct buf *arena,
+                                   struct assignment_request *request)
+{
+    *request = (struct assignment_request){.machine = "db1:8080"};
+    request->certificate_version = prng_next(prng);
+    request->authorities_version = prng_next(prng);
+    request->revoked_count = prng_next(prng);
+    request->certificate = any_text(prng, arena, 0);
+    request->options = any_text(prng, arena, 0);
+    request->member_count = prng_between(prng, 0, SHARDS_MAX);
+    for (size_t i = 0; i < request->member_count; i++) {
+        request->members[i] = any_placement(prng);
+    }
+}
+
+static void any_assignment_response(struct prng *prng, struct buf *arena,
+                                    struct assignment_response *response)
+{
+    *response = (struct assignment_response){.cluster_id = prng_next(prng)};
+    response->shard = (uint32_t)prng_between(prng, 0, SHARDS_MAX - 1);
+    response->shard_count = (uint32_t)prng_between(prng, 0, SHARDS_MAX);
+    response->index = prng_next(prng);
+    response->leader = prng_next(prng);
+    response->member_count = prng_between(prng, 0, MEMBERS_MAX);
+    for (size_t i = 0; i < response->member_count; i++) {
+        response->members[i].placement = any_placement(prng);
+        response->members[i].has_run = prng_chance(prng, 1, 2);
+    }
+    response->lists = any_text(prng, arena, 0);
+    response->certificate_version = prng_next(prng);
+    response->certificate = any_text(prng, arena, 0);
+    response->authorities.version = prng_next(prng);
+    response->authorities.certificates = any_text(prng, arena, 0);
+    response->machine_keys = any_keys(prng, arena);
+    response->revoked = any_keys(prng, arena);
+}
+
 void shard_message_random(struct prng *prng, struct buf *arena, struct message *message)
 {
     const uint64_t first = prng_next(prng);
@@ -61,6 +119,12 @@ void shard_message_random(struct prng *prng, struct buf *arena, struct message *
         break;
     case MESSAGE_SHARD_RELAY:
         message->relay = (struct shard_relay){first, second, text, bytes};
+        break;
+    case MESSAGE_ASSIGNMENT_REQUEST:
+        any_assignment_request(prng, arena, &message->assignment);
+        break;
+    case MESSAGE_ASSIGNMENT_RESPONSE:
+        any_assignment_response(prng, arena, &message->assignment_answer);
         break;
     case MESSAGE_SHARD_QUERY:
         message->query = (struct shard_query){first, text};
@@ -100,6 +164,12 @@ void shard_message_encode(const struct message *message, struct buf *out)
     case MESSAGE_SHARD_RELAY:
         shard_relay_encode(&message->relay, out);
         break;
+    case MESSAGE_ASSIGNMENT_REQUEST:
+        assignment_request_encode(&message->assignment, out);
+        break;
+    case MESSAGE_ASSIGNMENT_RESPONSE:
+        assignment_response_encode(&message->assignment_answer, out);
+        break;
     case MESSAGE_SHARD_QUERY:
         shard_query_encode(&message->query, out);
         break;
@@ -126,6 +196,10 @@ int shard_message_decode(struct slice payload, struct message *message)
         return shard_page_decode(payload, &message->page);
     case MESSAGE_SHARD_RELAY:
         return shard_relay_decode(payload, &message->relay);
+    case MESSAGE_ASSIGNMENT_REQUEST:
+        return assignment_request_decode(payload, &message->assignment);
+    case MESSAGE_ASSIGNMENT_RESPONSE:
+        return assignment_response_decode(payload, &message->assignment_answer);
     case MESSAGE_SHARD_QUERY:
         return shard_query_decode(payload, &message->query);
     case MESSAGE_SHARD_QUERY_RESULT:
@@ -157,6 +231,53 @@ static void status_text(const struct shard_status *status, struct buf *out)
     NUMBER(status, memory_max);
     NUMBER(status, problems);
     text_put_bytes(out, "console", slice_of_string(status->console));
+}
+
+static void placement_text(const struct placement *placement, struct buf *out)
+{
+    NUMBER(placement, shard);
+    NUMBER(placement, id);
+    NUMBER(placement, cluster_id);
+    text_put_bytes(out, "address", slice_of_string(placement->address));
+    text_put_bytes(out, "machine", slice_of_string(placement->machine));
+    NUMBER(placement, is_witness);
+    NUMBER(placement, priority);
+    NUMBER(placement, etcd_port);
+}
+
+static void assignment_request_text(const struct assignment_request *request, struct buf *out)
+{
+    text_put_bytes(out, "machine", slice_of_string(request->machine));
+    NUMBER(request, certificate_version);
+    NUMBER(request, authorities_version);
+    NUMBER(request, revoked_count);
+    BYTES(request, certificate);
+    BYTES(request, options);
+    NUMBER(request, member_count);
+    for (size_t i = 0; i < request->member_count; i++) {
+        placement_text(&request->members[i], out);
+    }
+}
+
+static void assignment_response_text(const struct assignment_response *response, struct buf *out)
+{
+    NUMBER(response, shard);
+    NUMBER(response, shard_count);
+    NUMBER(response, cluster_id);
+    NUMBER(response, index);
+    NUMBER(response, leader);
+    NUMBER(response, member_count);
+    for (size_t i = 0; i < response->member_count; i++) {
+        placement_text(&response->members[i].placement, out);
+        NUMBER(&response->members[i], has_run);
+    }
+    BYTES(response, lists);
+    NUMBER(response, certificate_version);
+    BYTES(response, certificate);
+    text_put_number(out, "authorities_version", response->authorities.version);
+    text_put_bytes(out, "authorities", response->authorities.certificates);
+    BYTES(response, machine_keys);
+    BYTES(response, revoked);
 }
 
 void shard_message_text(const struct message *message, struct buf *out)
@@ -191,6 +312,12 @@ void shard_message_text(const struct message *message, struct buf *out)
         NUMBER(&message->relay, users_version);
         BYTES(&message->relay, user);
         BYTES(&message->relay, command);
+        break;
+    case MESSAGE_ASSIGNMENT_REQUEST:
+        assignment_request_text(&message->assignment, out);
+        break;
+    case MESSAGE_ASSIGNMENT_RESPONSE:
+        assignment_response_text(&message->assignment_answer, out);
         break;
     case MESSAGE_SHARD_QUERY:
         NUMBER(&message->query, tag);

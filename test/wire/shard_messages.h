@@ -1,4 +1,4 @@
-/* The messages between shards, for messages.c and message_text.c. */
+/* The messages between shards and those of machines' agents, for messages.c and message_text.c. */
 #ifndef TEST_WIRE_SHARD_MESSAGES_H
 #define TEST_WIRE_SHARD_MESSAGES_H
 
@@ -7,7 +7,8 @@
 static inline bool message_is_of_shards(enum message_kind kind)
 {
     return (kind >= MESSAGE_SHARD_HELLO && kind <= MESSAGE_SHARD_RELAY_RESULT) ||
-           kind == MESSAGE_SHARD_QUERY || kind == MESSAGE_SHARD_QUERY_RESULT;
+           kind == MESSAGE_SHARD_QUERY || kind == MESSAGE_SHARD_QUERY_RESULT ||
+           kind == MESSAGE_ASSIGNMENT_REQUEST || kind == MESSAGE_ASSIGNMENT_RESPONSE;
 }
 
 /* As the functions of messages.h. `message` has its kind. */

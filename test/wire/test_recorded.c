@@ -736,6 +736,37 @@ static void record_admissions(struct buf *out)
     record(out, "admission_refused", "it cannot be replaced now", &message);
 }
 
+static void record_assignments(struct buf *out)
+{
+    const struct placement placement = {.shard = 1,
+                                        .id = 101,
+                                        .cluster_id = 0x1122334455667788,
+                                        .address = "db1:8081",
+                                        .machine = "db1:8080",
+                                        .priority = 2};
+    struct message message = {.kind = MESSAGE_ASSIGNMENT_REQUEST};
+    message.assignment = (struct assignment_request){.machine = "db1:8080",
+                                                     .certificate_version = 5,
+                                                     .certificate = slice_of_string("pem"),
+                                                     .options = slice_of_string("audit = -\n"),
+                                                     .member_count = 1,
+                                                     .members = {placement}};
+    record(out, "assignment_request", "the machine db1 runs node 101", &message);
+    message = (struct message){.kind = MESSAGE_ASSIGNMENT_RESPONSE};
+    message.assignment_answer = (struct assignment_response){
+        .shard = 1,
+        .shard_count = 2,
+        .cluster_id = placement.cluster_id,
+        .index = 70,
+        .leader = 101,
+        .member_count = 1,
+        .members = {{placement, true}},
+        .lists = slice_of_string("1=db1:8080/101=db1:8081"),
+        .authorities = {6, slice_of_string("pem")},
+    };
+    record(out, "assignment_response", "that is right, and there is a new CA", &message);
+}
+
 static void record_votes(struct buf *out)
 {
     struct message message = {.kind = MESSAGE_VOTE_REQUEST};
@@ -849,6 +880,7 @@ static void peer_messages_are_as_recorded(struct buf *out)
     record_reports(out);
     record_leases(out);
     record_admissions(out);
+    record_assignments(out);
 }
 
 /* ---- against the files ---- */

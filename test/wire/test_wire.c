@@ -292,6 +292,7 @@ static bool ends_open(const struct message *message)
            message->kind == MESSAGE_INTRODUCTION ||
            (message->kind == MESSAGE_ADMISSION_REQUEST && message->admission.only_asks) ||
            (message->kind == MESSAGE_SPLIT_NOTICE && message->split.disk_capacity != 0) ||
+           (message->kind == MESSAGE_SHARD_PAGE_REQUEST && message->page_request.base != 0) ||
            (message->kind == MESSAGE_READ_INDEX_REQUEST && message->question.term != 0) ||
            (message->kind == MESSAGE_APPEND_REQUEST && message->entries.size > 0);
 }

@@ -120,6 +120,7 @@ EXAMPLES = {
     "kv.fence": "KV.FENCE missing 0",
     "kv.follow": "KV.FOLLOW START a REDIS a",
     "kv.initadmin": f"ACL SETUSER a; KV.INITADMIN b #{'0' * 64}",  # The cluster stays open.
+    "kv.machine": "KV.MACHINE FORGET a:1",
     "kv.notify": "KV.NOTIFY Kt",
     "kv.shard": "KV.SHARD MERGE a",
     "kv.trust": "KV.TRUST ACCEPT",
