@@ -7,16 +7,18 @@ import contextlib
 import copy
 import itertools
 import json
+import re
 import ssl
 import time
 from collections.abc import Iterator
+from pathlib import Path
 
 import released  # puts test/lib into the path
 
 import resp
 from cluster import CLIENT_OFFSET, ELECTIONS, SMALL_SEGMENTS, Environment
 from counters import Counter, ShellCounter, full_speed, wait_for_writes
-from machines import Machines
+from machines import Machines, await_deletion
 from tap import Skip, expect, expect_equal, run, wait_until
 from workstation import WAIT_S, start_and_wait
 
@@ -195,6 +197,65 @@ def a_cluster_rolls_back_under_load(env: Environment, release: str) -> None:
 @released.case_with_binary(LAST_RELEASE, timeout=240)
 def shards_roll_back_under_load(env: Environment, release: str) -> None:
     check_rollback(Site(env, release, 2))
+
+
+def start_created(machines: Machines, output: str) -> None:
+    for number in re.findall(r"(?m)^Created \S+server-(\d+).conf", output):
+        machines.boot(machines.machine(int(number)))
+
+
+def switch_all(machines: Machines, binary: str, voters: list[list[int]]) -> None:
+    """Restarts one service after the other. The administrator's tools get that version too."""
+    machines.env.binary = binary
+    for service in [one for one in machines.servers.values() if one.running]:
+        expect_equal(service.terminate(WAIT_S), 0, "exit status")
+        service.binary = binary
+        start_and_wait(service, environment=machines.variables)
+        for shard, ids in enumerate(voters):
+            machines.await_voters(shard, ids)
+    machines.expect_all("first")
+
+
+def identities(machines: Machines) -> dict[Path, bytes]:
+    return {path: path.read_bytes() for path in machines.directory.glob("data-*/**/IDENTITY")}
+
+
+@released.case_with_binary(LAST_RELEASE, timeout=400)
+def a_split_cluster_is_taken_over_with_its_files_and_data(env: Environment, release: str) -> None:
+    site = Site(env, release, 0)
+    machines, host = site.machines, site.machines.host
+    machines.shard_count = 2
+    machines.write_all("first")
+    said = machines.begin_split(0, host(1), host(5), host(6), "--force")
+    expect("second service" in said, said)  # Host 1 now has the files 1 and 4.
+    start_created(machines, said)
+    machines.run("client", "shard", "split")
+    switch_all(machines, site.new, [IDS, [101, 102, 103]])
+
+    for shard, member, dead, new in (0, 3, 3, 7), (1, 103, 6, 8):
+        machines.servers[dead].kill()
+        start_created(machines, machines.run("client", "--shard", str(shard), "member", "replace",
+                                             str(member), host(new)))
+    voters = [[1, 2, 4], [101, 102, 104]]
+    for shard, ids in enumerate(voters):
+        machines.await_voters(shard, ids)
+    switch_all(machines, site.old, voters)
+    switch_all(machines, site.new, voters)
+
+    files, data = machines.files(), identities(machines)
+    machines.run("client", "upgrade", "finish")
+    machines.await_reports(6)
+    expect_equal(identities(machines), data)
+    machines.run("client", "shard", "split", "1", host(2), host(7), "--yes")
+    machines.run("client", "shard", "move", "1", host(1), host(2))
+    await_deletion(machines.data(4, 1))
+    machines.run("client", "shard", "move", "0", host(1), host(8))
+    said = machines.run("cert", "--renew", "--names", "new.example")
+    expect(said.count("the machine's certificate") == 6 and "not replied" not in said, said)
+    for emptied in 1, 4:
+        expect_equal(machines.servers[emptied].terminate(WAIT_S), 0, "exit status")
+    switch_all(machines, site.new, [[2, 4, 5], [102, 104, 105], [201, 202]])
+    expect_equal(machines.files(), files)
 
 
 run()

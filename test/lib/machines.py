@@ -10,7 +10,7 @@ from typing import Any
 from cluster import ELECTIONS, SMALL_SEGMENTS, Environment, Server
 from sharded_cluster import SLOTS, slot_of
 from tap import expect_equal, wait_until
-from workstation import WAIT_S, Terminal
+from workstation import STARTED, WAIT_S, Terminal, start_and_wait
 
 
 def process_of(machine: Server, shard: int) -> int:
@@ -22,6 +22,14 @@ def sections_of(text: str) -> dict[int, dict[str, str]]:
     parts = re.split(r"(?m)^\[shard (\d+)\]$", text)
     return {int(shard): dict(re.findall(r"(?m)^([a-z-]+) = (.*)$", lines))
             for shard, lines in zip(parts[1::2], parts[2::2])}
+
+
+def has_data(directory: Path) -> bool:
+    return (directory / "IDENTITY").exists() or any(directory.glob("log-*"))
+
+
+def await_deletion(directory: Path) -> None:
+    wait_until(lambda: not has_data(directory), WAIT_S, f"the data in {directory} is deleted")
 
 
 def is_alive(process: int) -> bool:
@@ -44,9 +52,30 @@ class Machines(Terminal):
     def file(self, number: int) -> Path:
         return self.directory / f"server-{number}.conf"
 
+    def files(self) -> dict[Path, bytes]:
+        return {path: path.read_bytes() for path in self.directory.glob("server-*.conf")}
+
+    def data(self, number: int, shard: int | None = None) -> Path:
+        """Without a shard: the directory of shard 0 in a file without sections."""
+        root = self.directory / f"data-server-{number}"
+        return root if shard is None else root / f"shard-{shard}"
+
+    def init_words(self, *words: str) -> list[str]:
+        return ["init", *words, "--io", self.env.io, *self.env.threads, *ELECTIONS, *SMALL_SEGMENTS]
+
     def create(self, *words: str) -> str:
-        return self.run("init", *words, "--shards", str(self.shard_count), "--io", self.env.io,
-                        *self.env.threads, *ELECTIONS, *SMALL_SEGMENTS)
+        return self.run(*self.init_words(*words, "--shards", str(self.shard_count)))
+
+    def found_without_shards(self, size: int, *options: str) -> None:
+        """Starts a cluster that is ready for its first split."""
+        numbers = range(1, size + 1)
+        self.run(*self.init_words(*map(self.host, numbers), *options))
+        for number in numbers:
+            start_and_wait(self.machine(number), environment=self.variables)
+        self.run("client", "config", "set", "check-slots", "enforce")
+
+    def begin_split(self, parent: int, *words: str) -> str:
+        return self.run("client", "shard", "split", str(parent), *words, "--yes", "--no-wait")
 
     def machine(self, number: int) -> Server:
         """Returns the supervisor of a file, which is not started."""
@@ -57,12 +86,18 @@ class Machines(Terminal):
         return machine
 
     def boot(self, machine: Server, **variables: str) -> Server:
+        """Waits for the members that the machine knows of. Its agent starts after them."""
         earlier = len(machine.log())
-        sections = re.findall(r"(?m)^\[shard (\d+)\]", self.text(self.file(machine.id).name))
+        sections = sections_of(self.text(self.file(machine.id).name))
         machine.start(environment=self.variables | variables)
-        for shard in sections:
-            self.await_line(machine, rf"shard {shard}: .*(serving clients|as a witness|asking)",
-                            earlier)
+
+        def started() -> list[str]:
+            return re.findall(r"(shard \d+: |)started process", machine.log()[earlier:])
+
+        wait_until(lambda: "kvapp-agent" in machine.children() or len(started()) >= len(sections),
+                   WAIT_S, "the supervisor has started its servers")
+        for prefix in started():
+            self.await_line(machine, f"{prefix}.*({STARTED.pattern}|asking|was removed)", earlier)
         return machine
 
     @staticmethod
@@ -74,13 +109,37 @@ class Machines(Terminal):
             self.boot(self.machine(number))
         self.run("client", "shard", "assemble")
 
-    def members(self, shard: int) -> Any:
-        return json.loads(self.run("client", "--shard", str(shard), "--json", "member", "list"))
+    def members(self, shard: int | None) -> Any:
+        """A cluster without shards needs None."""
+        options = [] if shard is None else ["--shard", str(shard)]
+        return json.loads(self.run("client", *options, "--json", "member", "list"))
 
-    def await_voters(self, shard: int, ids: list[int]) -> None:
+    def await_voters(self, shard: int | None, ids: list[int]) -> None:
         wait_until(lambda: ids == sorted(one["id"] for one in self.members(shard)["members"]
                                          if one["voter"] and one["connected"]),
                    WAIT_S, f"the connected voters of shard {shard} are {ids}")
+
+    def only(self, number: int) -> list[str]:
+        """The options of a client that starts at this machine's first member."""
+        return ["--config", str(self.directory / "admin.conf"),
+                "--cluster", f"{self.host(number)}:8080"]
+
+    def await_shards(self, number: int, shards: list[int]) -> None:
+        """Waits until the machine runs the servers of exactly these shards."""
+        wanted = {"kvapp-agent", *(f"kvapp-shard-{shard}" for shard in shards)}
+        wait_until(lambda: set(self.servers[number].children()) == wanted, WAIT_S,
+                   f"machine {number} runs the shards {shards}")
+
+    def roles(self, shard: int) -> dict[int, tuple[bool, int]]:
+        """For each member, whether it is a witness, and its priority."""
+        return {one["id"]: (bool(one.get("witness")), one["priority"])
+                for one in self.members(shard)["members"]}
+
+    def await_reports(self, count: int) -> None:
+        """Waits until so many machines have heard from a leader that it knows their members."""
+        wait_until(lambda: len({path.relative_to(self.directory).parts[0] for path
+                                in self.directory.glob("data-server-*/**/MACHINE")}) >= count,
+                   WAIT_S, "the machines have saved their state")
 
     def key_of(self, shard: int) -> str:
         return next(key for key in (f"key{i}" for i in range(1000))

@@ -1,8 +1,9 @@
-"""`kvapp init --shards`, and the later changes to its files: members and certificates."""
+"""`kvapp init --shards`, and later changes of its members and certificates."""
 
 import itertools
 import re
 import shutil
+import socket
 import subprocess
 import sys
 from collections import Counter
@@ -94,18 +95,16 @@ def each_machine_leads_a_shard_and_a_lost_one_is_replaced(env: Environment) -> N
     machines = with_witnesses(env, 3)
     wait_until(lambda: {machines.members(i)["leader"] for i in range(3)} == {1, 2, 3},
                WAIT_S, "each machine leads one shard")
-    roles = sections_of(machines.text("server-2.conf"))
+    roles = [machines.roles(shard)[2] for shard in range(3)]
     machines.servers[2].kill()
     machines.expect_all("first")
     for shard in range(3):
         machines.run("client", "--shard", str(shard), "member", "replace", "2", machines.host(4))
-    for shard, section in sections_of(machines.text("server-4.conf")).items():
-        expect_equal([section.get(name) for name in ("witness", "priority", "node-id", "bind")],
-                     [roles[shard].get("witness"), roles[shard].get("priority"), "4",
-                      f"{machines.host(4)}:{8080 + shard}"])
     machines.boot(machines.machine(4))
     for shard in range(3):
         machines.await_voters(shard, [1, 3, 4])
+        expect_equal((machines.roles(shard)[4], machines.members(shard)["members"][-1]["address"]),
+                     (roles[shard], f"{machines.host(4)}:{8080 + shard}"))
     listed = re.findall("cluster = (.*)", machines.text("admin.conf"))[0]
     expect_equal([sorted(re.findall(r"(\d+)=", part)) for part in listed.split("/")],
                  [["1", "3", "4"]] * 3)
@@ -114,19 +113,18 @@ def each_machine_leads_a_shard_and_a_lost_one_is_replaced(env: Environment) -> N
 
 
 @case(timeout=300)
-def a_reload_starts_the_member_that_a_running_machine_has_gained(env: Environment) -> None:
+def a_running_machine_starts_the_member_that_it_has_gained(env: Environment) -> None:
     machines = Machines(env, 2)
     machines.create(machines.host(1))
     machines.bring_up(1)
     machines.run("client", "--shard", "1", "member", "add", machines.host(2))
     second = machines.boot(machines.machine(2))
     machines.await_voters(1, [1, 2])
-    process = process_of(second, 1)
+    process, files = process_of(second, 1), machines.files()
     said = machines.run("client", "--shard", "0", "member", "add", machines.host(2))
-    expect("Updated" in said and "kvapp config reload" in said, said)
-    machines.run("config", "reload", str(second.process.pid))
+    expect("as soon as kvapp runs there" in said and "kvapp join" not in said, said)
     machines.await_voters(0, [1, 2])
-    expect_equal(process_of(second, 1), process)
+    expect_equal((process_of(second, 1), machines.files()), (process, files))
     said = machines.run("client", "--shard", "0", "member", "add", machines.host(1) + ":8081",
                         status=2)
     expect("another shard" in said, said)
@@ -138,14 +136,16 @@ def a_member_joins_the_machine_of_another_shard_and_is_revoked_later(env: Enviro
     machines.create(*map(machines.host, range(1, 7)), "--http-port", "7500")
     machines.bring_up(*range(1, 7))
     host = next(i for i in range(1, 7) if 0 in sections_of(machines.text(f"server-{i}.conf")))
-    said = machines.run("client", "--shard", "1", "member", "add", machines.host(host), "--learner")
-    expect("already has http-port = 7500" in said, "no note", said)
+    machines.run("client", "--shard", "1", "member", "add", machines.host(host), "--learner")
+    machines.await_line(machines.servers[host], "shard 1: .*serving clients")
+    for port in 7500, 7501:
+        socket.create_connection((machines.host(host), port), WAIT_S).close()
     machines.run("config", "check", machines.file(host))
     machines.run("client", "--shard", "0", "member", "add", machines.host(9), "--learner")
-    added = sections_of(machines.text("server-7.conf"))[0]["node-id"]
+    added = str(machines.members(0)["members"][-1]["id"])
     machines.run("client", "--shard", "0", "member", "remove", added)
     said = machines.run("client", "--shard", "0", "revoke", "server", added)
-    expect("Revoked 1 key" in said, said)
+    expect(f"Revoked 1 key of {machines.host(9)}" in said, said)
     for shard in range(2):
         machines.await_voters(shard, [1 + 3 * shard, 2 + 3 * shard, 3 + 3 * shard])
 
@@ -153,13 +153,12 @@ def a_member_joins_the_machine_of_another_shard_and_is_revoked_later(env: Enviro
 @case(timeout=300)
 def renewal_and_revocation_cover_all_shards(env: Environment) -> None:
     machines = with_witnesses(env, 2, "--days", "30")
-    before = machines.contents()
-    said = machines.run("cert", "--renew")
-    expect("of shard 1" in said, said)
-    for number in (1, 2, 3):
-        expect(machines.file(number).read_bytes() != before[machines.file(number)], "not renewed")
-    wait_until(lambda: "still uses" not in machines.run("cert", "--renew"), WAIT_S,
-               "all servers use the new certificates")
+    machines.await_reports(3)
+    before = machines.files()
+    expect_equal(machines.run("cert", "--renew").count("the machine's certificate"), 3)
+    for machine, shard in itertools.product(machines.servers.values(), "01"):
+        machines.await_line(machine, f"shard {shard}: .*reloaded the certificate")
+    expect_equal(machines.files(), before)
     stolen = Path(env.folder, "stolen.conf")
     shutil.copy(machines.file(1), stolen)
     expect("Revoked 1 key" in machines.run("client", "revoke", "server", "1"), "no key")
@@ -173,8 +172,9 @@ def renewal_and_revocation_cover_all_shards(env: Environment) -> None:
 
 
 @case(timeout=300)
-def a_lost_directory_is_recreated_from_the_files_of_the_machines(env: Environment) -> None:
+def a_lost_directory_is_recreated_without_downtime(env: Environment) -> None:
     machines = with_witnesses(env, 2)
+    machines.await_reports(3)
     directory = machines.directory
     shutil.rmtree(directory / "certs")
     done = env.run("reset-admin", "--config", str(machines.file(2)), timeout=WAIT_S)
@@ -192,7 +192,7 @@ def a_lost_directory_is_recreated_from_the_files_of_the_machines(env: Environmen
     machines.run("cert", "--drop-old-ca")
     wait_until(lambda: [machines.run("client", "--shard", shard, "kv.trusted").count("(key ")
                         for shard in "01"] == [1, 1], WAIT_S, "only the new CA is trusted")
-    expect(old not in machines.text("server-3.conf"), "the old CA is still trusted")
+    expect(old not in machines.text("server-3.conf.pem"), "the old CA is still trusted")
     for shard in range(2):
         machines.await_voters(shard, [1, 2, 3])
     machines.run("client", "user", "add", "app")

@@ -3,8 +3,7 @@
 import json
 import os
 import re
-import shutil
-import signal
+import socket
 import struct
 import subprocess
 import sys
@@ -17,13 +16,13 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 
 import native
 import resp
-from cluster import CLIENT_OFFSET, ELECTIONS, SMALL_SEGMENTS, Environment, environment_of
+from cluster import CLIENT_OFFSET, Environment, environment_of
 from control_group import limited_binary
-from machines import Machines, sections_of
+from machines import Machines, await_deletion, has_data
 from sharded_cluster import SLOTS, Shards
 from split_load import fill
 from tap import case, expect, expect_equal, run, wait_until
-from workstation import WAIT_S, start_and_wait
+from workstation import WAIT_S
 
 
 class Move:
@@ -62,22 +61,16 @@ def words_for(machines: Machines, shard: int, source: int, target: int) -> list[
 
 
 def move_member(machines: Machines, shard: int, source: int, target: int) -> str:
-    with moving(machines.env, words_for(machines, shard, source, target),
-                machines.variables) as move:
-        if target in machines.servers and machines.servers[target].running:
-            machines.servers[target].process.send_signal(signal.SIGHUP)
-        else:
-            machines.boot(machines.servers.get(target) or machines.machine(target))
+    """Only a new machine gets a file."""
+    words = words_for(machines, shard, source, target)
+    if target in machines.servers and machines.servers[target].running:
+        before = machines.files()
+        said: str = machines.run("client", *words)
+        expect_equal(machines.files(), before, said)
+        return said
+    with moving(machines.env, words, machines.variables) as move:
+        machines.boot(machines.servers.get(target) or machines.machine(target))
         return move.end()
-
-
-def sections(machines: Machines, number: int) -> dict[int, dict[str, str]]:
-    found: dict[int, dict[str, str]] = sections_of(machines.text(f"server-{number}.conf"))
-    return found
-
-
-def files_of(machines: Machines) -> dict[Path, bytes]:
-    return {path: path.read_bytes() for path in machines.directory.glob("*.conf")}
 
 
 @case(timeout=200)
@@ -86,23 +79,19 @@ def a_cluster_shrinks_to_one_machine_and_grows_again(env: Environment) -> None:
     machines.create(machines.host(1), "--http-port", "7500")
     machines.bring_up(1)
     machines.write_all("first")
-    said = move_member(machines, 1, 1, 2)
-    expect("Deleted its section" in said and "shard-1" in said, said)
-    expect_equal((list(sections(machines, 1)), list(sections(machines, 2))), ([0], [1]))
-    machines.run("config", "check", machines.file(1))
+    expect("revoke" not in move_member(machines, 1, 1, 2), "the machine still has a member")
+    machines.await_shards(1, [0])
     said = move_member(machines, 0, 1, 2)
-    expect("Stop and disable" in said and f"revoke server {machines.host(1)}" in said, said)
-    machines.servers[1].kill()
-    expect("Revoked 1 key" in machines.run("client", "revoke", "server", "1"), "not revoked")
+    expect(f"revoke server {machines.host(1)}" in said, said)
+    machines.await_shards(1, [])
     machines.expect_all("first")
-    expect_equal({shard: (one["bind"], one["http-port"])
-                  for shard, one in sections(machines, 2).items()},
-                 {0: (machines.host(2) + ":8081", "7500"), 1: (machines.host(2) + ":8080", "7501")})
-    shutil.rmtree(machines.directory / "data-server-1")
+    expect_equal([machines.members(shard)["members"][0]["address"] for shard in range(2)],
+                 [machines.host(2) + ":8081", machines.host(2) + ":8080"])
+    for port in 7501, 7502:  # Its first member has kept its port.
+        socket.create_connection((machines.host(2), port), WAIT_S).close()
     move_member(machines, 1, 2, 1)
-    expect_equal([(shard, one["node-id"]) for shard, one in sections(machines, 1).items()],
-                 [(1, "3")])
-    expect("Retired" not in machines.text("server-1.conf"), "the file is still retired")
+    machines.await_voters(1, [3])
+    machines.await_shards(1, [1])
     machines.expect_all("first")
 
 
@@ -112,58 +101,52 @@ def roles_and_priorities_move_also_from_a_dead_machine(env: Environment) -> None
     machines.create(machines.host(1), machines.host(2), "--witness", machines.host(3))
     machines.bring_up(1, 2, 3)
     machines.write_all("first")
-    before = sections(machines, 2)
+    before = [machines.roles(shard)[2] for shard in range(3)]
     move_member(machines, 0, 2, 4)
     machines.servers[2].kill()
     for shard in 1, 2:
         move_member(machines, shard, 2, 4)
-    for shard, section in sections(machines, 4).items():
-        expect_equal([section.get(name) for name in ("witness", "priority")],
-                     [before[shard].get(name) for name in ("witness", "priority")])
+    for shard in range(3):
         machines.await_voters(shard, [1, 3, 4])
+        expect_equal(machines.roles(shard)[4], before[shard])
     machines.servers[1].kill()
     machines.expect_all("first")
 
 
 def split_first_cluster(env: Environment, host: int) -> Machines:
-    """Machine 1 becomes shard 0, and keeps its file. Shard 1 gets file 2, on the given host."""
+    """Machine 1 becomes shard 0, and shard 1 runs on the given one."""
     machines = Machines(env, 2)
-    machines.run("init", machines.host(1), "--io", env.io, *env.threads, *ELECTIONS,
-                 *SMALL_SEGMENTS)
-    start_and_wait(machines.machine(1), environment=machines.variables)
+    machines.found_without_shards(1)
     machines.write_all("first")
-    machines.run("client", "shard", "split", "0", machines.host(host), "--yes", "--force",
-                 "--no-wait")
-    machines.boot(machines.machine(2))
+    machines.begin_split(0, machines.host(host))
+    if host != 1:
+        machines.boot(machines.machine(host))
     machines.run("client", "shard", "split")
-    for server in machines.servers.values():
-        server.expected_end = True
     return machines
 
 
 @case(timeout=120)
 def revoke_hits_the_named_machine_or_none(env: Environment) -> None:
     machines = split_first_cluster(env, 2)
-    shutil.copy(machines.file(1), machines.file(101))  # Now 101 names two machines.
-    said = machines.run("client", "revoke", "server", "101", status=1)
-    expect("ambiguous" in said and machines.host(1) in said and machines.host(2) in said, said)
-    machines.file(101).unlink()
     for words in (("revoke", "server", "7"), ("revoke", "server", machines.host(7)),
                   ("--shard", "0", "revoke", "server", "101"),
-                  ("--shard", "1", "revoke", "server", "2")):
-        expect("there is no file" in machines.run("client", *words, status=1), words)
+                  ("--shard", "1", "revoke", "server", "1")):
+        expect("describes no machine" in machines.run("client", *words, status=1), "why", words)
     expect(not (machines.directory / "revoked.txt").exists(), "nothing is revoked")
-    for words in (("revoke", "server", "101"), ("revoke", "server", "2"),
-                  ("--shard", "1", "revoke", "server", "101"),
+    for words in (("revoke", "server", "101"), ("--shard", "1", "revoke", "server", "101"),
                   ("revoke", "server", machines.host(2))):
         before = [machines.text(f"server-{number}.conf") for number in (1, 2)]
-        expect(f"Revoked 1 key of {machines.host(2)}" in machines.run("client", *words), words)
+        expect(f" of {machines.host(2)}:8080, and" in machines.run("client", *words), "who", words)
         expect(machines.text("server-1.conf") == before[0]
                and machines.text("server-2.conf") != before[1], "the new key", words)
         machines.servers[2].terminate()
         machines.boot(machines.servers[2])
         machines.await_voters(1, [101])
     machines.expect_all("first")
+    machines.run("client", "--shard", "0", "member", "add", f"101={machines.host(3)}:8080",
+                 "--learner")
+    said = machines.run("client", "revoke", "server", "101", status=1)
+    expect("ambiguous" in said and machines.host(2) in said and machines.host(3) in said, said)
 
 
 @case(timeout=120)
@@ -173,12 +156,12 @@ def both_sides_of_a_split_move_and_are_split_again(env: Environment) -> None:
     expect("(node 102)" in said and f"revoke server {machines.host(2)}" in said, said)
     machines.servers[2].kill()
     said = move_member(machines, 0, 1, 3)
-    expect(f"revoke server {machines.host(1)}" in said and "shard-0" not in said, said)
+    expect(f"revoke server {machines.host(1)}" in said, said)
     machines.servers[1].kill()
     machines.servers[3].terminate()
     machines.boot(machines.servers[3])
     machines.expect_all("first")
-    machines.run("client", "shard", "split", "1", machines.host(4), "--yes", "--no-wait")
+    machines.begin_split(1, machines.host(4))
     machines.boot(machines.machine(4))
     machines.run("client", "shard", "split")
     machines.expect_all("first")
@@ -186,19 +169,14 @@ def both_sides_of_a_split_move_and_are_split_again(env: Environment) -> None:
 
 
 @case(timeout=120)
-def a_machine_with_two_services_is_told_which_one_to_stop(env: Environment) -> None:
+def the_first_shard_leaves_and_returns_to_the_directory_above_its_child(env: Environment) -> None:
     machines = split_first_cluster(env, 1)
-    said = move_member(machines, 1, 1, 3)
-    expect("has no other member" not in said and "server-2.conf" in said, said)
-    machines.servers[2].kill()
-    shutil.rmtree(machines.directory / "data-server-2")
-    with moving(env, words_for(machines, 1, 3, 1), machines.variables) as move:
-        machines.boot(machines.servers[2])
-        expect("second service" in move.end(), move.said())
-    shutil.rmtree(machines.directory / "data-server-3")
-    machines.servers[3].kill()
-    said = move_member(machines, 0, 1, 3)
-    expect("service that uses server-1.conf" in said and "section" not in said, said)
+    expect("has no other member" not in move_member(machines, 0, 1, 2), "shard 1 is still there")
+    await_deletion(machines.data(1))
+    expect(has_data(machines.data(1, 1)), "the other member's data is deleted")
+    move_member(machines, 0, 2, 1)
+    machines.servers[1].terminate()
+    machines.boot(machines.servers[1])
     machines.expect_all("first")
 
 
@@ -209,22 +187,21 @@ def an_interrupted_move_continues_and_a_finished_one_changes_nothing(env: Enviro
     machines.bring_up(1)
     machines.write_all("first")
     words = words_for(machines, 1, 1, 2)
-    before = files_of(machines)
+    before = machines.files()
     expect("would move" in machines.run("client", *words, "--dry-run"), "no plan")
-    expect_equal(files_of(machines), before)
+    expect_equal(machines.files(), before)
     for _ in range(2):
         with moving(env, words, machines.variables) as move:
             move.process.kill()
         expect_equal([one["id"] for one in machines.members(1)["members"]], [1, 2])
+    after = machines.files()
+    expect_equal(after | before, before | {machines.file(2): after[machines.file(2)]})
     machines.boot(machines.machine(2))
+    machines.await_line(machines.servers[2], "serving clients")
     result = json.loads(machines.run("client", "--json", *words))
-    expect_equal((result["from"]["file"], result["to"]["file"], result["to"]["id"]),
-                 (str(machines.file(1)), str(machines.file(2)), 2))
-    after = files_of(machines)
-    machines.file(1).write_bytes(before[machines.file(1)])  # as if it had stopped before that step
-    expect("Deleted its section" in machines.run("client", *words), "the section is left")
+    expect_equal((result["from"]["id"], result["to"]["id"]), (1, 2))
     expect("has no member on" in machines.run("client", *words), "no explanation")
-    expect_equal(files_of(machines), after)
+    expect_equal(machines.files(), after)
     machines.expect_all("first")
 
 
@@ -234,7 +211,7 @@ def mistakes_are_refused_and_change_nothing(env: Environment) -> None:
     machines.create(machines.host(1), machines.host(2))
     machines.bring_up(1, 2)
     first, second, other = map(machines.host, (1, 2, 3))
-    before = files_of(machines)
+    before = machines.files()
     for words, status, reason in [
             (["0", first, second], 1, "--force"),
             (["0", other, machines.host(4)], 1, "members are"),
@@ -246,7 +223,7 @@ def mistakes_are_refused_and_change_nothing(env: Environment) -> None:
         expect(reason in said, "another reason", words, said)
     said = machines.run("client", "shard", "move", "0", first, second, "--force", "--dry-run")
     expect(f"to {second}:8082 (node 3)" in said, said)
-    expect_equal((files_of(machines), len(machines.members(0)["members"])), (before, 2))
+    expect_equal((machines.files(), len(machines.members(0)["members"])), (before, 2))
     done = env.client(env.cluster(1), "shard", "move", "0", first, other)
     expect(b"has no shards" in done.stderr, "another reason", done)
 
@@ -283,7 +260,7 @@ def without_the_directory_the_section_is_printed(env: Environment) -> None:
         path.write_text("\n".join(lines) + "\n", encoding="utf-8")
         new = env.lone_server(["--config", str(path)])
         new.start("--data-dir", new.data)
-        expect("delete the section [shard 1]" in move.end(), move.said())
+        expect("delete its section or its service" in move.end(), move.said())
     old.expected_end = True
 
     def has_moved() -> bool:
@@ -313,7 +290,7 @@ def members_of_both_sides_of_a_split_move_by_snapshot(env: Environment) -> None:
             path.write_text("\n".join(lines) + "\n", encoding="utf-8")
             new = env.lone_server(["--config", str(path)])
             new.start("--data-dir", f"{new.data}-{new_id}")
-            expect_equal("has no section" in move.end(), number == 0, move.said())
+            move.end()
     for cluster in shards.clusters:
         cluster.servers[1].kill()  # The new data members must lead now.
     rest = shards.clusters[0].servers[2].address + "," + address

@@ -1,11 +1,11 @@
 """`kvapp client shard split` and `shard cancel`, and the other tools in a split cluster."""
 
-import base64
 import json
 import os
 import re
 import shutil
-import signal
+import socket
+import ssl
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -13,10 +13,10 @@ from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 
-from cluster import ELECTIONS, SMALL_SEGMENTS, Environment
+from cluster import SMALL_SEGMENTS, Environment
 from console import admitted_console
 from control_group import limited_binary
-from machines import Machines, sections_of
+from machines import Machines
 from sharded_cluster import Shards
 from small_disk import small_disk
 from split_load import expect_stored, fill
@@ -309,38 +309,26 @@ def an_open_shell_follows_splits_and_a_cancellation(env: Environment) -> None:
     expect_equal(shards.ask(4, "EXISTS", "a"), 0)
 
 
-def split_machines(machines: Machines, parent: int, *hosts: str) -> str:
-    return machines.run("client", "shard", "split", str(parent), *hosts, "--yes", "--no-wait")
-
-
 @case(timeout=120)
-def machines_get_sections_with_free_ports_and_certificates(env: Environment) -> None:
+def new_servers_get_free_ports_and_only_new_machines_get_files(env: Environment) -> None:
     machines = Machines(env, 2)
     one, two, three, four = (machines.host(number) for number in range(1, 5))
     machines.create(one, two, "--audit", "-", "--etcd-port", "2379")
     machines.bring_up(1, 2)
     machines.run("client", "put", "a", "moves")
-    before = machines.text("server-1.conf")
-    split_machines(machines, 1, one, three)
-    expect_in("server-1.conf", machines.run("client", "shard", "cancel"))
-    expect_equal(machines.text("server-1.conf"), before)
-    said = split_machines(machines, 1, three, one, "--witness", two)
-    for part in "server-3.conf for node 201", "server-1.conf for node 202", "systemctl reload":
+    before = machines.files()
+    said = machines.begin_split(1, three, one, "--witness", two)
+    for part in "server-3.conf for node 201", f"{one}:8080 starts node 202":
         expect_in(part, said)
-    sections = [sections_of(machines.text(f"server-{number}.conf"))[2] for number in (3, 1, 2)]
-    expect_equal([(section["bind"], section.get("witness")) for section in sections],
-                 [(f"{three}:8080", None), (f"{one}:8082", None), (f"{two}:8082", "yes")])
+    expect_equal(machines.files(), before | {machines.file(3): machines.file(3).read_bytes()})
     expect_in("audit = -", machines.text("server-3.conf"))
-    expect("etcd-port" not in machines.text("server-3.conf"), "the new shard has etcd's port")
     machines.boot(machines.machine(3))
-    wait_until(lambda: [server["reachable"] for server in json.loads(machines.run(
-        "client", "--json", "shard", "list"))["shards"][1]["split"]["servers"]][0], WAIT_S,
-        "the first new server replies")
-    for number in 1, 2:
-        machines.servers[number].process.send_signal(signal.SIGHUP)
     machines.run("client", "shard", "split")
     expect_in(f"/201={three}:8080,202={one}:8082,203={two}:8082\n", machines.text("admin.conf"))
     expect_equal(machines.run("client", "--shard", "2", "get", "a"), "moves\n")
+    machines.await_voters(2, [201, 202, 203])
+    expect_equal(machines.roles(2), {201: (False, 2), 202: (False, 1), 203: (True, 1)})
+    socket.create_server((three, 2379)).close()  # Only shard 0 has etcd's port.
     machines.servers[3].terminate()
     machines.await_voters(2, [202, 203])
     machines.run("client", "--shard", "2", "member", "replace", "201", four)
@@ -354,7 +342,7 @@ def a_member_that_missed_a_split_is_not_blamed_for_its_certificate(env: Environm
     machines = Machines(env, 2)
     machines.create(*map(machines.host, (1, 2, 3)))
     machines.bring_up(1, 2, 3)
-    split_machines(machines, 1, machines.host(4))
+    machines.begin_split(1, machines.host(4))
     machines.await_line(machines.servers[3], r"shard 1: .*learners 201")
     machines.servers[3].terminate()
     child = machines.boot(machines.machine(4))
@@ -370,68 +358,56 @@ def a_member_that_missed_a_split_is_not_blamed_for_its_certificate(env: Environm
 def a_cluster_of_init_becomes_shard_0_and_keeps_its_files(env: Environment) -> None:
     machines = Machines(env, 2)
     one, two, three = (machines.host(number) for number in range(1, 4))
-    machines.run("init", one, "--io", env.io, *env.threads, *ELECTIONS, *SMALL_SEGMENTS)
-    first = machines.machine(1)
-    start_and_wait(first, environment=machines.variables)
+    machines.found_without_shards(1)
+    first = machines.servers[1]
     machines.write_all("kept")
-    machines.run("client", "config", "set", "check-slots", "enforce")
     files = machines.text("server-1.conf"), machines.text("admin.conf")
-    expect_in("second service", split_machines(machines, 0, one, two))
-    for number in 2, 3:
-        machines.boot(machines.machine(number))
+    machines.begin_split(0, one, two)
+    machines.boot(machines.machine(2))
     wait_until(lambda: re.search(r"(?m)^ +1 +serving", machines.run("client", "shard", "list")),
                WAIT_S, "the split ends without the command")
     expect_equal((machines.text("server-1.conf"), machines.text("admin.conf")), files)
     first.terminate()
-    start_and_wait(first, environment=machines.variables)
+    machines.boot(first)
     machines.expect_all("kept")
     said = machines.run("cert", "--renew", "--names", "new.example")
-    expect("has no file" not in said, "a member's file was not found", said)
-    for number in 1, 2, 3:
-        expect(b"new.example" in certificate_of(machines.file(number)), "not renewed", number, said)
+    for address in f"{one}:9080", f"{one}:9081", f"{two}:9080":
+        wait_until(lambda address=address: b"new.example" in certificate_at(address), WAIT_S,
+                   f"{address} has the new name after: {said}")
     machines.run("client", "--shard", "0", "member", "add", three)
-    expect_equal(list(sections_of(machines.text("server-4.conf"))), [0])
     expect_in(f"/101={one}:8081,102={two}:8080\n", machines.text("admin.conf"))
-    machines.boot(machines.machine(4))
+    machines.boot(machines.machine(3))
     machines.await_voters(0, [1, 2])
 
 
 @case(timeout=120)
 def an_emptied_shard_0_from_init_accepts_no_key(env: Environment) -> None:
     machines = Machines(env, 2)
-    machines.run("init", machines.host(1), "--io", env.io, *env.threads, *ELECTIONS,
-                 *SMALL_SEGMENTS)
-    first = machines.machine(1)
-    start_and_wait(first, environment=machines.variables)
+    machines.found_without_shards(1)
+    first = machines.servers[1]
     machines.write_all("kept")
-    machines.run("client", "config", "set", "check-slots", "enforce")
     with ThreadPoolExecutor() as pool:
         said = pool.submit(machines.run, "client", "shard", "split", "0", machines.host(2), "--yes")
         wait_until(machines.file(2).exists, WAIT_S, "the new server has a file")
         machines.boot(machines.machine(2))
         said.result()
     machines.run("client", "put", "a", "of shard 1")
+    state = Path(f"{machines.file(1)}.state")
+    wait_until(lambda: machines.host(2).encode() in state.read_bytes(), WAIT_S, "it knows shard 1")
     first.terminate()
     shutil.rmtree(machines.directory / "data-server-1")
     start_and_wait(first, environment=machines.variables)
     expect_in("empty data directory", machines.run(
         "client", "--cluster", machines.host(1) + ":8080", "--timeout", "2s", "put", "a",
         "misplaced", status=3))
-    expect_in("`shard = 0`", machines.run("client", "shard", "assemble", "--force", status=1))
-    with machines.file(1).open("a", encoding="utf-8") as file:
-        print("shard = 0", file=file)
-    first.terminate()
-    start_and_wait(first, environment=machines.variables)
     expect_in("shard 0: emptied", machines.run("client", "shard", "assemble", "--force"))
     expect_equal(machines.run("client", "get", "a"), "of shard 1\n")
     machines.write_all("later")
-    expect("has no file" not in machines.run("cert", "--renew"), "the edited file was not found")
 
 
-def certificate_of(path: Path) -> bytes:
-    """Returns the bytes of all certificates in a file."""
-    blocks = re.findall(r"(?s)BEGIN CERTIFICATE-----(.*?)-----END", path.read_text("utf-8"))
-    return b"".join(base64.b64decode(block) for block in blocks)
+def certificate_at(address: str) -> bytes:
+    host, port = address.split(":")
+    return ssl.PEM_cert_to_DER_cert(ssl.get_server_certificate((host, int(port))))
 
 
 @case(timeout=90)

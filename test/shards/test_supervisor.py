@@ -189,7 +189,7 @@ def servers_that_would_share_a_port_are_refused(env: Environment) -> None:
     edit(machines.file(1), "data-dir = auto\n", "data-dir = auto\netcd-port = 2379\n")
     expect("own `etcd-port`" in machines.run("config", "check", machines.file(1), status=1), "")
     said = machines.run("server", "--config", machines.file(1), "--shard", "2", status=2)
-    expect("has no section [shard 2]" in said, said)
+    expect("has no member of shard 2" in said, said)
 
 
 def fill_a_cgroup(env: Environment, writers: int) -> None:
