@@ -66,6 +66,12 @@ bool layout_save(struct layout *layout);
 /* Gives a file of `kvapp init --restore` the options of the backup's machines that it lacks. */
 void layout_add_options(const struct layout *layout);
 
+/* Whether the restore writes the directory of the new cluster. */
+static inline bool layout_assembles(const struct layout *layout)
+{
+    return layout->machine != NULL && layout->has_shards && layout->is_whole;
+}
+
 /* Whether the backup describes other machines than those of the new cluster. */
 static inline bool layout_has_other_machines(const struct layout *layout)
 {

@@ -3,81 +3,37 @@
  *
  * The state comes from the file, and the cluster is new. An enrolled machine gets its members from
  * layout.h, and any other server from its options.
- *
- * The new cluster id is computed from the file and the list of members. So all members that are
- * restored from the same file with the same list belong to one cluster, and no server of the old
- * cluster does. Terms continue after those of the backup.
- *
- * The new revisions come from the clock (new_revisions.h), but members are restored at different
- * times. So only the first member, which has the lowest id, reads its clock. The other members get
- * an earlier state of the same Raft history, in which they cannot be elected:
- *
- *     the others          the backup's index   the first member votes, the others are learners
- *     the first member    the new revision     all members vote
- *
- * The others vote for the first member, and then receive its snapshot. With --new-revision, all
- * members get the later state.
- *
- * A shard is restored like any cluster. Its new cluster id keeps it from serving, and from
- * contacting other shards, until it is assembled (src/shards/README.md). Enrolled machines that
- * restore all shards know the whole new cluster, so they store the assembled directory right away.
  */
 #include "tools/subcommands.h"
 
 #include "base/amounts.h"
 #include "base/fixed_text.h"
-#include "base/hash.h"
 #include "base/memory.h"
 #include "cluster/config.h"
 #include "config/config_file.h"
 #include "server/option_checks/server_check.h"
 #include "server/option_checks/server_options.h"
 #include "server/options.h"
-#include "store/commands/store.h"
 #include "store/kv/kv.h"
-#include "store/records/machines.h"
-#include "store/records/trust.h"
 #include "tools/backup/set_files.h"
 #include "tools/common/exit_status.h"
 #include "tools/common/shard_facts.h"
 #include "tools/common/storage_blocking.h"
-#include "tools/data_reader/inspection.h"
 #include "tools/history/later_log.h"
-#include "tools/recovery/data_dir_replace.h"
-#include "tools/restore/layout.h"
-#include "tools/restore/new_revisions.h"
 #include "tools/restore/restore_access.h"
-#include "tools/restore/restore_shard.h"
+#include "tools/restore/restoring.h"
 #include "wire/peer_frames/membership.h"
 
 #include <inttypes.h>
 #include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
-/* The restore of one Raft cluster. Without a member on this machine, its backup is only read. */
-struct restoring {
-    struct layout *layout;
-    struct layout_shard *shard;
-    bool has_file;
-    bool is_of_set;
-    struct backup_file file;
-    char directory[PATH_MAX];
-    size_t listed_count;    /* the shards in --cluster; 0: unknown */
-    struct buf protections; /* that the backup records */
-    const struct withdrawn_file *withdrawn;
-    bool is_first; /* of the shards of a machine */
-    struct buf membership;
-    uint64_t asked_revision; /* --new-revision; 0: not given */
-    uint64_t revision;       /* at which this member continues; 0: the first member will tell it */
-    struct data_dir_replace replace;
-    bool is_unfinished; /* The directory has the files of an interrupted restore. */
-};
-
-static const char set_advice[] =
-    "Restore needs --shard, or a machine's --config, for a sharded backup";
+static bool is_here(const struct restoring *restoring)
+{
+    return restoring->shard->own.id != 0;
+}
 
 /* Whether the user has named this file or manifest, rather than the place that has it. */
 static bool is_named(const char *word, const char *path)
@@ -86,222 +42,6 @@ static bool is_named(const char *word, const char *path)
     const char *name = slash == NULL ? word : slash + 1;
     slash = strrchr(path, '/');
     return strcmp(name, slash == NULL ? path : slash + 1) == 0;
-}
-
-/* Reports an error in the backup. */
-static int refuse_backup(const struct restoring *restoring, char *sentence, size_t size)
-{
-    char ignored[1024];
-    backup_file_name_it(&restoring->file, sentence, size);
-    backup_file_advise(&restoring->file, set_advice, sentence, size);
-    (void)tool_error("restore", EXIT_FAILED, "%s", sentence);
-    if (backup_verify(restoring->file.path, ignored, sizeof ignored) == KV_ERR_DAMAGED) {
-        later_log_suggest_fallback(restoring->file.name);
-    }
-    return EXIT_FAILED;
-}
-
-static bool is_here(const struct restoring *restoring)
-{
-    return restoring->shard->own.id != 0;
-}
-
-/* Each server announces itself whether it is a witness. */
-static struct raft_membership new_members(const struct restoring *restoring)
-{
-    struct raft_membership members = restoring->shard->members;
-    for (size_t i = 0; i < members.count; i++) {
-        members.members[i].witness = false;
-    }
-    return members;
-}
-
-static const struct raft_member *first_member(const struct restoring *restoring)
-{
-    const struct raft_member *member = restoring->shard->members.members;
-    while (!member->voter) {
-        member++;
-    }
-    return member;
-}
-
-/* Whether the restore writes the directory of the new cluster. */
-static bool assembles(const struct layout *layout)
-{
-    return layout->machine != NULL && layout->has_shards && layout->is_whole;
-}
-
-/* Returns the same id for the same file, members and options, and never 0 or the old cluster's id.
- * A single member that has nobody to agree with is an exception: the low half of its id differs in
- * each restore. */
-static uint64_t new_cluster_id(const struct restoring *restoring)
-{
-    const struct snapshot_header *header = &restoring->shard->header;
-    uint64_t id = hash_bytes_seeded(restoring->membership.data, restoring->membership.size,
-                                    header->salt ^ header->cluster_id);
-    /* This also keeps out members that were restored by a version that numbers differently. */
-    uint8_t asked[sizeof(uint64_t)];
-    put_u64(asked, restoring->asked_revision);
-    id = hash_bytes_seeded(asked, sizeof asked, id);
-    if (restoring->asked_revision != 0) { /* No snapshot will make the members' users equal. */
-        id += restore_users_digest(restoring->withdrawn);
-    }
-    if (restoring->shard->members.count == 1 && !assembles(restoring->layout)) {
-        id ^= (uint32_t)restoring->revision;
-    }
-    while (id == 0 || id == header->cluster_id) {
-        id++;
-    }
-    return id;
-}
-
-/* ---- the new files ---- */
-
-/* Gives the state its new revisions, if this member knows them, and encodes the members of that
- * state. The feature level stays that of the backup, unless a shard needs more. Explains a
- * failure in `store`. */
-static int renew_state(const struct restoring *restoring, struct blocking_storage *store,
-                       struct kv *kv, struct slice old_members, struct buf *out)
-{
-    struct raft_membership before;
-    const int err = membership_decode(old_members, &before);
-    if (err != 0) {
-        return EXPLAINED(err, store->sentence, sizeof store->sentence,
-                         "%s: its list of members cannot be read: %s", restoring->file.name,
-                         kvapp_err_sentence(err));
-    }
-    struct raft_membership members = new_members(restoring);
-    members.level = before.level;
-    const struct shard_restore shard = {
-        .name = restoring->file.name,
-        .cluster_id = restoring->shard->header.cluster_id,
-        .members = &members,
-        .directory = restoring->layout->directory,
-        .number = restoring->shard->number,
-        .has_shard = restoring->layout->has_shards,
-        .is_of_set = restoring->is_of_set,
-    };
-    if (!restore_shard_records(&shard, kv, store->sentence, sizeof store->sentence)) {
-        return KV_ERR_INVALID;
-    }
-    if (layout_has_other_machines(restoring->layout)) {
-        machines_forget(&kv_store(kv)->map);
-    }
-    restore_users_apply(restoring->withdrawn, kv, restoring->is_first);
-    if (restoring->revision != 0) {
-        new_revisions_apply(kv, restoring->revision, members.level);
-    } else {
-        for (size_t i = 0; i < members.count; i++) {
-            members.members[i].voter = members.members[i].id == first_member(restoring)->id;
-        }
-    }
-    membership_encode(&members, out);
-    return 0;
-}
-
-static int fill(struct restoring *restoring, struct blocking_storage *store,
-                struct blocking_snapshot *reading)
-{
-    struct kv *kv = NULL;
-    struct buf members = {0};
-    int err = blocking_storage_load(store, reading, &kv);
-    if (err == 0) {
-        buf_append_slice(&restoring->protections, trust_protections(kv_map(kv)));
-        err = renew_state(restoring, store, kv, buf_slice(&reading->walk.membership), &members);
-    }
-    if (err == 0) {
-        err = blocking_storage_begin_with(store, kv, restoring->shard->header.term,
-                                          buf_slice(&members));
-    }
-    buf_done(&members);
-    kv_free(kv);
-    return err;
-}
-
-/* A remedy must apply to the data directory, not to the temporary directory in it. */
-static void name_data_directory(const struct data_dir_replace *replace, char *sentence)
-{
-    for (char *at = sentence; (at = strstr(at, replace->making)) != NULL;) {
-        const char *rest = at + strlen(replace->making);
-        at += strlen(replace->path);
-        memmove(at, rest, strlen(rest) + 1);
-    }
-}
-
-/* Returns an exit status. */
-static int make(struct restoring *restoring)
-{
-    struct blocking_storage store;
-    struct blocking_snapshot reading;
-    const struct identity identity = {
-        .cluster_id = restoring->shard->cluster_id,
-        .node_id = restoring->shard->own.id,
-    };
-    int err = blocking_storage_open(&store, restoring->replace.making, &identity,
-                                    buf_slice(&restoring->membership));
-    if (err == 0) {
-        blocking_snapshot_init(&reading, store.io, restoring->file.path,
-                               restoring->shard->header.cluster_id);
-        err = fill(restoring, &store, &reading);
-        snapshot_walk_done(&reading.walk);
-    } else {
-        name_data_directory(&restoring->replace, store.sentence);
-    }
-    int closing = blocking_storage_close(&store);
-    err = err != 0 ? err : closing;
-    if (err != 0) {
-        return refuse_backup(restoring, store.sentence, sizeof store.sentence);
-    }
-    if (data_dir_replace_made(&restoring->replace) != 0) {
-        return tool_error("restore", EXIT_FAILED, "%s", restoring->replace.sentence);
-    }
-    return EXIT_DONE;
-}
-
-/* Prints the members. The user may have forgotten --cluster, or the list may come from the
- * environment. */
-static void print_members(const struct raft_membership *members)
-{
-    printf("Its members:");
-    for (size_t i = 0; i < members->count; i++) {
-        printf("%c%" PRIu64 "=%s", i == 0 ? ' ' : ',', members->members[i].id,
-               members->members[i].address);
-    }
-    (void)putchar('\n');
-}
-
-static int finish(struct restoring *restoring)
-{
-    if (data_dir_replace_finish(&restoring->replace) != 0) {
-        return tool_error("restore", EXIT_FAILED, "%s", restoring->replace.sentence);
-    }
-    char error[1024];
-    struct inspection inspection;
-    if (inspection_open(&inspection, restoring->directory, error, sizeof error) != 0) {
-        return tool_error("restore", EXIT_FAILED, "%s", error);
-    }
-    const struct identity identity = inspection.dir.identity;
-    inspection_done(&inspection);
-    if (identity.cluster_id >> 32 != restoring->shard->cluster_id >> 32 ||
-        identity.node_id != restoring->shard->own.id) {
-        return tool_error("restore", EXIT_FAILED,
-                          "%s: completed an interrupted restore that used a different file, member "
-                          "list or server; empty the directory and run restore again",
-                          restoring->directory);
-    }
-    printf("%s: ", restoring->directory);
-    if (restoring->layout->has_shards) {
-        printf("shard %u, ", restoring->shard->number);
-    }
-    printf("server %" PRIu64 " of the new cluster %016" PRIx64
-           ", with everything up to revision %" PRIu64 "\n",
-           identity.node_id, identity.cluster_id, restoring->shard->header.index);
-    if (restoring->file.chosen != NULL) {
-        /* A newer backup may arrive before the next member is restored. */
-        printf("Its file: %s\n", restoring->file.chosen);
-    }
-    print_members(&restoring->shard->members);
-    return EXIT_DONE;
 }
 
 static void print_next_steps(const struct restoring *all, const char *word,
@@ -337,10 +77,10 @@ static void print_next_steps(const struct restoring *all, const char *word,
             printf("Shard %u", one->shard->number);
         }
         printf("%s cannot start without server %" PRIu64 " at %s, which is its first leader.\n",
-               layout->has_shards ? "" : "The cluster", first_member(one)->id,
-               first_member(one)->address);
+               layout->has_shards ? "" : "The cluster", restoring_first_member(one)->id,
+               restoring_first_member(one)->address);
     }
-    if (layout->has_shards && !assembles(layout)) {
+    if (layout->has_shards && !layout_assembles(layout)) {
         printf("A restored shard serves no keys yet. When the servers of all shards are running, "
                "run `kvapp client shard assemble`.\n");
     }
@@ -354,23 +94,6 @@ static void print_next_steps(const struct restoring *all, const char *word,
 
 /* ---- the steps ---- */
 
-/* Checks that the directory is unused or contains an interrupted restore. Returns an exit
- * status. */
-static int check_directory(struct restoring *restoring, bool *ret_unfinished)
-{
-    struct stat about;
-    *ret_unfinished = false;
-    if (stat(restoring->directory, &about) != 0) {
-        return EXIT_DONE; /* It does not exist yet. Other errors will show when it is created. */
-    }
-    struct data_dir_replace *replace = &restoring->replace;
-    int err = data_dir_replace_is_unfinished(replace, ret_unfinished);
-    if (err == 0 && !*ret_unfinished) {
-        err = data_dir_replace_begin(replace);
-    }
-    return err == 0 ? EXIT_DONE : tool_error("restore", EXIT_FAILED, "%s", replace->sentence);
-}
-
 /* Reads the backup's header, and for a machine also what the layout depends on. */
 static int read_backup(struct restoring *restoring)
 {
@@ -379,7 +102,7 @@ static int read_backup(struct restoring *restoring)
     const char *path = restoring->file.path;
     if (backup_header(path, &shard->header, layout->error, sizeof layout->error) != 0 ||
         (layout->machine != NULL && !layout_read(layout, shard, path))) {
-        return refuse_backup(restoring, layout->error, sizeof layout->error);
+        return restoring_refuse(restoring, layout->error, sizeof layout->error);
     }
     if (restoring->asked_revision != 0 && restoring->asked_revision <= shard->header.index) {
         return tool_error("restore", EXIT_FAILED,
@@ -393,18 +116,6 @@ static int read_backup(struct restoring *restoring)
         layout->shard_count = larger(layout->shard_count, known);
     }
     return EXIT_DONE;
-}
-
-/* Chooses the new revisions and the new cluster id. */
-static void name_cluster(struct restoring *restoring)
-{
-    const struct raft_membership members = new_members(restoring);
-    membership_encode(&members, &restoring->membership);
-    restoring->revision = restoring->asked_revision;
-    if (restoring->revision == 0 && restoring->shard->own.id == first_member(restoring)->id) {
-        restoring->revision = new_revisions_choose(restoring->shard->header.index, "restore");
-    }
-    restoring->shard->cluster_id = new_cluster_id(restoring);
 }
 
 /* Opens the backup, and checks that it is the right shard's. Returns an exit status. */
@@ -426,7 +137,7 @@ static int open_backup(struct restoring *restoring, const char *word, const stru
             ? backup_set_open_file(set, wanted.number, &restoring->file, error, sizeof error)
             : backup_file_open(&restoring->file, word, error, sizeof error);
     if (!restoring->has_file) {
-        backup_file_advise(&restoring->file, set_advice, error, sizeof error);
+        backup_file_advise(&restoring->file, RESTORE_SET_ADVICE, error, sizeof error);
         return tool_error("restore", EXIT_FAILED, "%s", error);
     }
     if (set != NULL || !restoring->layout->has_shards) {
@@ -438,7 +149,7 @@ static int open_backup(struct restoring *restoring, const char *word, const stru
                     shard_facts_check_source(found, wanted, restoring->file.name, error,
                                              sizeof error))
                ? EXIT_DONE
-               : refuse_backup(restoring, error, sizeof error);
+               : restoring_refuse(restoring, error, sizeof error);
 }
 
 static void close_backup(struct restoring *restoring)
@@ -473,7 +184,8 @@ static int plan(struct restoring *all, const char *word, const struct backup_set
         if (open_backup(one, word, set) != EXIT_DONE || read_backup(one) != EXIT_DONE) {
             return EXIT_FAILED;
         }
-        if (assembles(layout) && one->file.spooled) { /* The disk may lack room for all shards. */
+        if (layout_assembles(layout) &&
+            one->file.spooled) { /* The disk may lack room for all shards. */
             close_backup(one);
         }
     }
@@ -491,44 +203,12 @@ static int plan(struct restoring *all, const char *word, const struct backup_set
         return tool_error("restore", EXIT_FAILED, "%s", layout->error);
     }
     for (size_t i = 0; i < layout->count; i++) {
-        name_cluster(&all[i]);
+        restoring_name_cluster(&all[i]);
     }
-    if (assembles(layout) && !layout_assemble(layout)) {
+    if (layout_assembles(layout) && !layout_assemble(layout)) {
         return tool_error("restore", EXIT_FAILED, "%s", layout->error);
     }
     return layout->machine != NULL ? check_other_data(layout) : EXIT_DONE;
-}
-
-/* ---- the steps for each member of this machine, which return an exit status ---- */
-
-static int prepare(struct restoring *restoring)
-{
-    if (restoring->layout->machine != NULL) {
-        machine_data_dir(restoring->layout->machine, restoring->shard->number,
-                         restoring->directory);
-    }
-    if (data_dir_replace_init(&restoring->replace, restoring->directory, "restore", false) != 0) {
-        return tool_error("restore", EXIT_USAGE, "%s", restoring->replace.sentence);
-    }
-    return check_directory(restoring, &restoring->is_unfinished);
-}
-
-/* The shards of a machine share its file, so only the first one adds protections to it. */
-static int install(struct restoring *restoring)
-{
-    const struct layout *layout = restoring->layout;
-    const struct config_file *file = layout->options->file;
-    const struct slice protections = buf_slice(&restoring->protections);
-    const struct slice revoked =
-        layout->machine != NULL ? buf_slice(&layout->machine->revoked) : slice_of(NULL, 0);
-    if (restoring->is_first) {
-        restore_protections(file, protections,
-                            layout->machine != NULL && layout->source != LAYOUT_OF_FILE);
-    }
-    return restore_revocations(file, protections, revoked, restoring->directory,
-                               restoring->is_first) == EXIT_DONE
-               ? finish(restoring)
-               : EXIT_FAILED;
 }
 
 /* No directory looks complete before the machine's state is saved, so an interrupted restore can be
@@ -544,13 +224,13 @@ static int restore(struct restoring *all, const char *word, const struct backup_
         if (is_here(one)) {
             one->is_first = count == 0;
             own[count++] = one;
-            exit_status = prepare(one);
+            exit_status = restoring_prepare(one);
         }
     }
     for (size_t i = 0; i < count && exit_status == EXIT_DONE; i++) {
         exit_status = own[i]->has_file ? EXIT_DONE : open_backup(own[i], word, set);
-        exit_status =
-            exit_status != EXIT_DONE || own[i]->is_unfinished ? exit_status : make(own[i]);
+        exit_status = exit_status != EXIT_DONE || own[i]->is_unfinished ? exit_status
+                                                                        : restoring_make(own[i]);
     }
     if (exit_status == EXIT_DONE && layout->machine != NULL) {
         if (!layout_save(layout)) {
@@ -559,7 +239,7 @@ static int restore(struct restoring *all, const char *word, const struct backup_
         layout_add_options(layout);
     }
     for (size_t i = 0; i < count && exit_status == EXIT_DONE; i++) {
-        exit_status = install(own[i]);
+        exit_status = restoring_install(own[i]);
     }
     return exit_status;
 }

@@ -4,18 +4,16 @@
 #include "base/assert.h"
 #include "base/fixed_text.h"
 #include "base/memory.h"
-#include "config/program/clock.h"
 #include "config/program/config_save.h"
 #include "server/option_checks/server_check.h"
 #include "tools/common/exit_status.h"
 #include "tools/connection/found.h"
 #include "tools/setup/handover.h"
 #include "tools/setup/host_list.h"
+#include "tools/setup/inheritance.h"
 #include "tools/setup/instructions.h"
 #include "tools/setup/move.h"
-#include "tools/setup/revoked_file.h"
 #include "tools/setup/shard_files.h"
-#include "tools/setup/withdrawn_file.h"
 
 #include <inttypes.h>
 #include <openssl/sha.h>
@@ -442,76 +440,26 @@ static void raise_ids(struct listed_member *servers, size_t count, uint64_t high
     }
 }
 
-/* Takes the options of the newest data member, and gives the servers ids that no file has. */
-static int inherit_from_directory(struct init *init)
+/* If the administrator's file is lost, the restore gives that user a new password. */
+static int add_withdrawals(struct init *init, bool has_admin)
 {
-    char path[CLUSTER_FILE_SIZE];
-    char error[OPTIONS_ERROR_SIZE];
-    uint64_t highest = 0;
-    struct option_set ports = {0};
-    for (uint64_t id = 0; (id = cluster_directory_next_server(&init->directory, id)) != 0;) {
-        struct config_file *file = NULL;
-        highest = id;
-        (void)cluster_directory_server_path(&init->directory, id, path);
-        if (config_file_read_first(path, error, sizeof error, &file) > 0) {
-            config_file_free(file);
-            option_set_done(&ports);
-            return tool_error("init", EXIT_FAILED, "%s", error);
-        }
-        if (file->settings[OPTION_WITNESS].number == 0) {
-            option_set_done(&init->server);
-            option_set_inherit(&init->server, file);
-        }
-        buf_clear(&init->directory.model);
-        config_copy_blocks(buf_slice(&file->text), &init->directory.model);
-        if (config_file_next_shard(file, 0) == 0) { /* Only shard 0 has a port for etcd. */
-            shard_files_inherit_ports(&ports, file);
-        }
-        config_file_free(file);
+    struct buf hash = {0};
+    if (!has_admin) {
+        choose_password(init, &hash);
     }
-    option_set_put_all(&init->server, &ports);
-    option_set_done(&ports);
+    const int exit_status = inheritance_take_withdrawals(
+        &init->directory, has_admin ? NULL : admin_name, (const char *)hash.data);
+    buf_done(&hash);
+    return exit_status;
+}
+
+/* The servers get ids above `highest`, so that their files replace none. */
+static void add_hosts(struct init *init, uint64_t highest)
+{
     if (init->plan != NULL) {
         raise_ids(init->plan->machines.at, init->plan->machines.count, highest);
     }
     raise_ids(init->members.at, init->members.count, highest);
-    return EXIT_DONE;
-}
-
-/* If the administrator's file is lost, the restore gives that user a new password. */
-static bool reset_password(struct init *init, struct withdrawn_file *withdrawn)
-{
-    struct buf rules = {0};
-    buf_print(&rules, "on #");
-    choose_password(init, &rules);
-    rules.size--;
-    buf_print(&rules, " ~* &* +@all");
-    (void)withdrawn_file_note(withdrawn, slice_of_string(admin_name), slice_of_string("unknown"),
-                              buf_slice(&rules), clock_wall_us() / 1000);
-    buf_done(&rules);
-    return withdrawn_file_save(withdrawn);
-}
-
-/* Adds the revoked keys and the changed users to the files. */
-static int add_withdrawals(struct init *init, const char *admin_path, bool has_admin)
-{
-    struct revoked_file revoked;
-    const bool is_read = revoked_file_open(&revoked, admin_path);
-    revoked_put_comments(buf_slice(&revoked.keys), &init->directory.server_comments);
-    revoked_file_done(&revoked);
-    if (!is_read) {
-        return tool_error("init", EXIT_FAILED, "%s", revoked.error);
-    }
-    struct withdrawn_file withdrawn;
-    const bool has_users = withdrawn_file_open(&withdrawn, admin_path) &&
-                           (has_admin || reset_password(init, &withdrawn));
-    withdrawn_put_comments(&withdrawn, &init->directory.server_comments);
-    withdrawn_file_done(&withdrawn);
-    return has_users ? EXIT_DONE : tool_error("init", EXIT_FAILED, "%s", withdrawn.error);
-}
-
-static void add_hosts(struct init *init)
-{
     const struct server_list servers = servers_of(init);
     struct buf text = {0};
     for (size_t i = 0; i < servers.count; i++) {
@@ -544,6 +492,7 @@ static int prepare_restore(struct init *init, const struct options *options, con
     char admin_path[CLUSTER_FILE_SIZE];
     char error[OPTIONS_ERROR_SIZE];
     struct config_file *admin = NULL;
+    uint64_t highest = 0;
     init->restores = true;
     if (open_directory(init, options, path, options_string(options, OPTION_NAMES)) != EXIT_DONE) {
         return EXIT_USAGE;
@@ -559,16 +508,17 @@ static int prepare_restore(struct init *init, const struct options *options, con
     (void)config_file_read_first(admin_path, error, sizeof error, &admin);
     int exit_status = take_servers(init, options, guess_shards(options, admin));
     config_file_free(admin);
-    exit_status = exit_status != EXIT_DONE ? exit_status : inherit_from_directory(init);
+    exit_status = exit_status != EXIT_DONE
+                      ? exit_status
+                      : inheritance_take_options(&init->directory, &init->server, &highest);
     exit_status = exit_status != EXIT_DONE ? exit_status : take_server_options(init, options);
     if (exit_status != EXIT_DONE) {
         return exit_status;
     }
+    add_hosts(init, highest);
     add_own_options(init);
-    add_hosts(init);
     exit_status = check_servers(init, options);
-    exit_status =
-        exit_status != EXIT_DONE ? exit_status : add_withdrawals(init, admin_path, has_admin);
+    exit_status = exit_status != EXIT_DONE ? exit_status : add_withdrawals(init, has_admin);
     exit_status = exit_status != EXIT_DONE
                       ? exit_status
                       : write_files(init, has_admin ? NULL : init->password, NULL);
