@@ -74,6 +74,7 @@ tools_sources = files(
     'common/shard_choice.c',
     'common/shard_facts.c',
     'common/spool.c',
+    'common/stale_lists.c',
     'common/storage_blocking.c',
     'common/terminal.c',
     'common/time_text.c',

@@ -7,6 +7,7 @@
 #include "config/lookalike.h"
 #include "config/program/clock.h"
 #include "config/program/interrupt.h"
+#include "tools/common/stale_lists.h"
 #include "tools/common/unnamed_cluster.h"
 #include "tools/connection/found.h"
 #include "tools/shell/command_help.h"
@@ -124,6 +125,7 @@ bool cli_connection_init(struct cli_connection *connection, const struct options
         connection->options.tls_key = options_string(options, OPTION_TLS_KEY);
     }
     connection->has_founded = found_with_ticket(&connection->options, options->file);
+    stale_lists_correct(connection);
     return shard_choice_apply(connection);
 }
 
