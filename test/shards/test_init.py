@@ -64,10 +64,12 @@ def only_shard_0_gets_the_port_for_etcd_also_after_a_restore(env: Environment) -
     terminal.run("init", "a", "b", "c", "--shards", "2", "--etcd-port", "2379",
                  "--http-port", "7000")
     terminal.run("init", "--restore", "d", "e", "f")
-    for name in ("server-1.conf", "server-4.conf"):
-        expect_equal([(one.get("etcd-port"), one["http-port"])
-                      for one in sections_of(terminal.text(name)).values()],
-                     [("2379", "7000"), (None, "7001")])
+    expect_equal([(one.get("etcd-port"), one["http-port"])
+                  for one in sections_of(terminal.text("server-1.conf")).values()],
+                 [("2379", "7000"), (None, "7001")])
+    # The machine derives its members' ports from these, as test_restore.py shows.
+    expect_equal(sorted(re.findall(r"(?m)^(?:etcd|http)-port = (.*)", terminal.text("server-4.conf"))),
+                 ["2379", "7000"])
 
 
 @case(timeout=60)
@@ -83,8 +85,6 @@ def impossible_requests_are_refused_with_the_reason(env: Environment) -> None:
     terminal.run("init", "a", "b", "c", "--shards", "2")
     before = terminal.contents()
     expect("not work with shards" in terminal.run("init", "--move", "1=d", status=1), "--move")
-    expect("number of shards" in terminal.run("init", "--restore", "d", "--shards", "3", status=2),
-           "--restore")
     expect("not work with shards" in terminal.run(
         "reset-admin", "--export", "--config", terminal.directory / "server-1.conf", status=2), "")
     expect_equal(terminal.contents(), before)

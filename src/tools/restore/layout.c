@@ -101,6 +101,15 @@ static bool ran_here(const struct layout *layout, const struct layout_shard *sha
             host_is_same(address, machine->name) && had_member(layout, 0, machine->name));
 }
 
+/* Its members could never start, and the cluster may need them. */
+static bool was_revoked(const struct layout *layout, const char *name)
+{
+    struct machine_record record;
+    return description_find_machine(buf_slice(&layout->description), name, &record) &&
+           record.keys.size > 0 &&
+           key_set_has(buf_slice(&layout->machine->revoked), machine_record_key(&record));
+}
+
 /* Leaves out servers that were joining or leaving, and the new servers of a split. */
 static bool take_backup(struct layout *layout, struct layout_shard *shard)
 {
@@ -110,6 +119,7 @@ static bool take_backup(struct layout *layout, struct layout_shard *shard)
                       shard->number);
     }
     struct buf description = {0};
+    bool is_usable = true;
     machines_describe(map, &description);
     for (size_t i = 0; i < shard->old_members.count; i++) {
         const struct raft_member *old = &shard->old_members.members[i];
@@ -132,9 +142,14 @@ static bool take_backup(struct layout *layout, struct layout_shard *shard)
             place.is_witness |= old->witness || (present->id == old->id && present->is_witness);
             shard->own = place;
         }
+        if (was_revoked(layout, place.machine)) {
+            is_usable =
+                REFUSE(layout, "the backup has a member on %s, whose key was revoked. " USE_ONTO,
+                       place.machine);
+        }
     }
     buf_done(&description);
-    return true;
+    return is_usable;
 }
 
 /* ---- the members that the machine knows ---- */

@@ -37,6 +37,32 @@ int inheritance_take_options(struct cluster_directory *directory, struct option_
     return EXIT_DONE;
 }
 
+void inheritance_raise_ids(struct listed_member *servers, size_t count, uint64_t highest)
+{
+    bool is_taken = false;
+    for (size_t i = 0; i < count; i++) {
+        is_taken = is_taken || servers[i].id <= highest;
+    }
+    for (size_t i = 0; i < count && is_taken; i++) {
+        servers[i].id += highest;
+    }
+}
+
+unsigned inheritance_guess_shards(const struct options *options, const char *admin_path)
+{
+    char ignored[OPTIONS_ERROR_SIZE];
+    struct config_file *file = NULL;
+    (void)config_file_read_first(admin_path, ignored, sizeof ignored, &file);
+    const char *lists =
+        file == NULL ? NULL : (const char *)file->settings[OPTION_CLUSTER].text.data;
+    const size_t count = options_given(options, OPTION_SHARDS)
+                             ? options_number(options, OPTION_SHARDS)
+                         : lists != NULL ? address_list_count_shards(lists)
+                                         : 1;
+    config_file_free(file);
+    return count > 1 ? (unsigned)count : 0;
+}
+
 static bool reset_password(struct withdrawn_file *withdrawn, const char *user, const char *hash)
 {
     struct buf rules = {0};

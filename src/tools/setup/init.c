@@ -429,17 +429,6 @@ static int create(struct init *init, const struct options *options, const char *
 
 /* ---- --restore ---- */
 
-static void raise_ids(struct listed_member *servers, size_t count, uint64_t highest)
-{
-    bool is_taken = false;
-    for (size_t i = 0; i < count; i++) {
-        is_taken = is_taken || servers[i].id <= highest;
-    }
-    for (size_t i = 0; i < count && is_taken; i++) {
-        servers[i].id += highest;
-    }
-}
-
 /* If the administrator's file is lost, the restore gives that user a new password. */
 static int add_withdrawals(struct init *init, bool has_admin)
 {
@@ -457,9 +446,9 @@ static int add_withdrawals(struct init *init, bool has_admin)
 static void add_hosts(struct init *init, uint64_t highest)
 {
     if (init->plan != NULL) {
-        raise_ids(init->plan->machines.at, init->plan->machines.count, highest);
+        inheritance_raise_ids(init->plan->machines.at, init->plan->machines.count, highest);
     }
-    raise_ids(init->members.at, init->members.count, highest);
+    inheritance_raise_ids(init->members.at, init->members.count, highest);
     const struct server_list servers = servers_of(init);
     struct buf text = {0};
     for (size_t i = 0; i < servers.count; i++) {
@@ -474,24 +463,9 @@ static void add_hosts(struct init *init, uint64_t highest)
     buf_done(&text);
 }
 
-/* The backup decides on the shards. But only shards that the administrator's file lists can be
- * restored one by one and assembled, so the file keeps its number of lists. */
-static unsigned guess_shards(const struct options *options, const struct config_file *admin)
-{
-    const char *lists =
-        admin == NULL ? NULL : (const char *)admin->settings[OPTION_CLUSTER].text.data;
-    const unsigned count = options_given(options, OPTION_SHARDS)
-                               ? (unsigned)options_number(options, OPTION_SHARDS)
-                           : lists != NULL ? (unsigned)address_list_count_shards(lists)
-                                           : 1;
-    return count > 1 ? count : 0;
-}
-
 static int prepare_restore(struct init *init, const struct options *options, const char *path)
 {
     char admin_path[CLUSTER_FILE_SIZE];
-    char error[OPTIONS_ERROR_SIZE];
-    struct config_file *admin = NULL;
     uint64_t highest = 0;
     init->restores = true;
     if (open_directory(init, options, path, options_string(options, OPTION_NAMES)) != EXIT_DONE) {
@@ -505,9 +479,7 @@ static int prepare_restore(struct init *init, const struct options *options, con
     }
     cluster_directory_admin_path(&init->directory, admin_path);
     const bool has_admin = access(admin_path, F_OK) == 0;
-    (void)config_file_read_first(admin_path, error, sizeof error, &admin);
-    int exit_status = take_servers(init, options, guess_shards(options, admin));
-    config_file_free(admin);
+    int exit_status = take_servers(init, options, inheritance_guess_shards(options, admin_path));
     exit_status = exit_status != EXIT_DONE
                       ? exit_status
                       : inheritance_take_options(&init->directory, &init->server, &highest);
