@@ -10,6 +10,7 @@
 #include "tools/common/shard_facts.h"
 #include "tools/common/storage_blocking.h"
 #include "tools/inspect/inspect.h"
+#include "tools/machine/machine.h"
 #include "tools/migrate/migrate.h"
 #include "tools/probe/probe.h"
 #include "tools/shell/command_help.h"
@@ -224,6 +225,7 @@ static int read_options(const struct slice *words, size_t count, struct options 
     free(directory);
     if (err == 0) {
         options_find_servers(ret_options, "/etc/kvapp/kvapp.conf");
+        machine_guide_client(ret_options);
     }
     if (err == 0 && needs_review(ret_options)) {
         err = review_tool(ret_options, environ, error, OPTIONS_ERROR_SIZE);

@@ -4,12 +4,15 @@ import json
 import os
 import re
 import sys
+import time
+from collections.abc import Callable
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 from administrators import wait_for_log
 from archives import Archive, Writes
 from cluster import Cluster, Environment, check_all_there, fill, members, voters
+from manual import commands_of
 from migrating import Migrate, Redis
 from tap import case, expect, expect_equal, run, wait_until
 from undoing import Shell, suggested
@@ -22,6 +25,14 @@ def witness_files(terminal: Terminal) -> list[int]:
     return sorted(int(path.stem.removeprefix("server-"))
                   for path in terminal.directory.glob("server-*.conf")
                   if "\nwitness = yes\n" in terminal.text(path.name))
+
+
+def wait_for_witnesses(terminal: Terminal, ids: list[int]) -> None:
+    def roles() -> tuple[list[int], bool]:
+        found = json.loads(terminal.run("client", "--json", "member", "list"))["members"]
+        return ([one["id"] for one in found if one.get("witness")],
+                all(one["connected"] for one in found))
+    wait_until(lambda: roles() == (ids, True), WAIT_S, f"the witnesses are {ids}")
 
 
 def cluster_with_witness_first(env: Environment, *arguments: str) -> Cluster:
@@ -73,22 +84,67 @@ def a_replacement_gets_the_role_of_its_predecessor(env: Environment) -> None:
     terminal.wait_for_voters([1, 2, 3])
     terminal.servers[1].kill()
     replace(1, [2, 3, 4])
-    # After this, only the file knows that node 3 was a witness.
+    # After this, only its placement says that node 3 was a witness.
     for number in (3, 2, 4):
         terminal.servers[number].kill()
     for number in (2, 4):
         terminal.servers[number].start("--data-dir", terminal.servers[number].data)
     replace(3, [2, 4, 5])
-    # This file is outdated, as after a conversion.
+    # This copy of a file is outdated, as after a conversion.
     (terminal.directory / "server-2.conf").write_text(
         "\nwitness = yes\n" + terminal.text("server-2.conf"), encoding="utf-8")
     wait_for_log(terminal.servers[5], "ready as a witness")
     terminal.servers[2].kill()
     replace(2, [4, 5, 6])
-    expect_equal(witness_files(terminal), [2, 3, 5], "the files with the option")
+    wait_for_witnesses(terminal, [5])
     expect_equal(terminal.run("client", "get", "planet"), "earth\n", "the value")
     expect_equal(re.findall(r"(\d)=127", terminal.text("admin.conf")), list("465"), "the order")
-    expect("Node 5 is a witness" in terminal.run("cert", "--renew"), "the renewal")
+
+
+@case(timeout=120)
+def a_member_is_converted_by_a_command_or_in_its_file(env: Environment) -> None:
+    def restart(number: int, edit: Callable[[str], str] = str) -> None:
+        path = terminal.directory / f"server-{number}.conf"
+        terminal.servers[number].terminate()
+        path.write_text(edit(terminal.text(path.name)), encoding="utf-8")
+        terminal.start(number, "--config", str(path))
+        terminal.wait_for_voters([1, 2, 3])
+
+    terminal = Terminal(env)
+    terminal.init(2)
+    terminal.start_printed(terminal.run("client", "member", "add", "--witness", terminal.address()))
+    terminal.wait_for_voters([1, 2, 3])
+    files = terminal.contents()
+    convert = ("client", "member", "convert")
+    for words, cause, status in ((("1", "witness"), "no majority", 1), (("3", "voter"), "role", 2),
+                                 (("7", "data"), "not a member", 2)):
+        expect(cause in terminal.run(*convert, *words, status=status), "the cause", words)
+    command, = commands_of("WITNESS.md", "Converting a member")
+    terminal.run(*command.split()[1:])
+    wait_for_witnesses(terminal, [])
+    terminal.run(*convert, "1", "witness")
+    wait_for_witnesses(terminal, [1])
+    restart(1)
+    wait_for_log(terminal.servers[1], "ready as a witness")
+    terminal.run(*convert, "1", "data")
+    wait_for_witnesses(terminal, [])
+    expect_equal(terminal.contents(), files, "the files")
+
+    for number in 2, 3:  # Only the first file names its member.
+        restart(number, lambda text: "witness = yes\n" + text)
+        wait_for_witnesses(terminal, [number])
+        restart(number)
+        wait_for_witnesses(terminal, [number])
+        restart(number, lambda text: text.removeprefix("witness = yes\n"))
+        wait_for_witnesses(terminal, [])
+    starts = terminal.servers[3].log().count("started process")
+    restart(3, lambda text: "witness = yes\n" + text)
+    wait_for_witnesses(terminal, [3])
+    time.sleep(2)  # The agent reports the role, and the leader's responses must not revert it.
+    expect_equal(terminal.servers[3].log().count("started process"), 1 + starts, "the starts")
+    terminal.run(*convert, "3", "data")
+    wait_for_witnesses(terminal, [])
+    expect_equal(terminal.run("client", "get", "planet"), "earth\n", "the value")
 
 
 @case(timeout=90)

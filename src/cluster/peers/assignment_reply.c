@@ -140,14 +140,17 @@ static void record_machine(const struct exchange *exchange)
     }
 }
 
-/* A member without a placement belongs to the machine that runs it. */
+/* A member without a placement belongs to the machine that runs it, which may also convert it. */
 static void record_members(const struct exchange *exchange)
 {
     for (size_t i = 0; i < exchange->request.member_count; i++) {
         struct placement claim = exchange->request.members[i];
         for (size_t at = 0; at < exchange->response.member_count; at++) {
             const struct placement *member = &exchange->response.members[at].placement;
-            if (member->machine[0] == '\0' && member->shard == claim.shard &&
+            const bool converts = exchange->request.is_converted[i] &&
+                                  member->is_witness != claim.is_witness &&
+                                  strcmp(member->machine, exchange->request.machine) == 0;
+            if ((member->machine[0] == '\0' || converts) && member->shard == claim.shard &&
                 member->id == claim.id && strcmp(member->address, claim.address) == 0 &&
                 inbound_is_at(exchange->inbound, claim.address)) {
                 struct buf argument = {0};

@@ -189,6 +189,7 @@ static void put_request(const struct agent *agent, struct buf *out)
     memcpy(request.machine, machine->name, sizeof request.machine);
     for (unsigned shard = 0; shard < SHARDS_MAX; shard++) {
         if (machine_runs(machine, shard)) {
+            request.is_converted[request.member_count] = machine->members[shard].is_converted;
             request.members[request.member_count++] = machine->members[shard].placement;
         }
     }
@@ -233,6 +234,9 @@ static void choose_server(struct agent *agent, unsigned shard, char ret_address[
     }
     if (machine_has_seeds(machine) && config_file_setting(file, shard, OPTION_JOIN)->line != 0) {
         addresses[count++] = (const char *)config_file_setting(file, shard, OPTION_JOIN)->text.data;
+    }
+    if (machine_runs(machine, shard) && own->is_witness) {
+        addresses[count++] = own->address; /* `kvapp recover` makes it a data member. */
     }
     const char *address = poll->turn < count ? addresses[poll->turn] : NULL;
     const char *seeds = (const char *)config_file_setting(file, shard, OPTION_CLUSTER)->text.data;

@@ -24,10 +24,11 @@ struct machine_member {
     bool is_removed;            /* It must stop, and then its data is deleted. */
     bool has_run;               /* With an empty data directory, it has lost its data. */
     bool is_of_shard;           /* It gets the option --shard. */
-    uint32_t owner;             /* the shard whose membership has it: during a split, the parent */
-    uint64_t index;             /* of the newest response with this member */
-    uint64_t generation;        /* changes when the process must restart */
-    struct address_list peers;  /* that membership */
+    bool is_converted;         /* Its role was edited in the file, and the leader must record it. */
+    uint32_t owner;            /* the shard whose membership has it: during a split, the parent */
+    uint64_t index;            /* of the newest response with this member */
+    uint64_t generation;       /* changes when the process must restart */
+    struct address_list peers; /* that membership */
 };
 
 struct machine {
@@ -39,7 +40,8 @@ struct machine {
     char bundle_path[PATH_MAX];
 
     /* ---- the saved state ---- */
-    uint64_t cluster_digest; /* These three show whether parts of the file have changed since. */
+    uint64_t cluster_digest; /* These four show whether parts of the file have changed since. */
+    uint64_t witness_lines;  /* a bit for each shard */
     uint64_t members_digest;
     uint64_t blocks_digest;
     uint64_t onto_digest; /* of `restore-onto`, which tells a new file from the one it replaces */
@@ -70,12 +72,25 @@ void machine_forget_cluster(struct machine *machine);
 /* Whether the agent may ask the servers that the file lists. */
 bool machine_has_seeds(const struct machine *machine);
 
+/* Returns false with a message if the directory of an enrolled machine's file is not writable. A
+ * file that names its members can still run them, unless it is outdated: then *ret_is_fatal. */
+bool machine_can_save(const struct machine *machine, char *error, size_t error_size,
+                      bool *ret_is_fatal);
+
 /* Appends the state. It shows whether anything has changed. */
 void machine_encode(const struct machine *machine, struct buf *out);
 
 static inline bool machine_runs(const struct machine *machine, unsigned shard)
 {
     return machine->members[shard].placement.id != 0 && !machine->members[shard].is_removed;
+}
+
+/* Whether it runs that shard, and --shard selects no other. */
+static inline bool machine_selects(const struct machine *machine, unsigned shard)
+{
+    return machine_runs(machine, shard) &&
+           (!options_given(machine->options, OPTION_SHARD) ||
+            options_number(machine->options, OPTION_SHARD) == shard);
 }
 
 /* Logs a line of the supervisor or the agent. `shard` is SHARDS_MAX if it concerns none. */
@@ -96,6 +111,13 @@ struct io_share machine_share(const struct machine *machine, unsigned own);
 
 /* Returns the setting of a port option, such as --listen, for the machine's first member. */
 const char *machine_first_port(const struct machine *machine, enum option_id id);
+
+/* Appends the data members of all shards as for --cluster, with a NUL. The machine's own come
+ * first. Returns false if no leader has named them yet. */
+bool machine_list_members(const struct machine *machine, struct buf *out);
+
+/* Gives a client that uses a machine's file the present members and CAs, instead of the first. */
+void machine_guide_client(struct options *options);
 
 /* ---- members.c ---- */
 

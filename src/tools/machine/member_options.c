@@ -75,7 +75,6 @@ static void assign_identity(struct options *options, const struct machine_member
     }
     assign(options, OPTION_NODE_ID, "%" PRIu64, own->id);
     assign(options, OPTION_BIND, "%s", own->address);
-    assign(options, OPTION_WITNESS, own->is_witness ? "yes" : NULL);
     if (options->file->has_selection || !options_given(options, OPTION_SHARD)) {
         assign(options, OPTION_SHARD, member->is_of_shard ? "%" PRIu32 : NULL, own->shard);
     }
@@ -122,6 +121,11 @@ static void assign_ports(const struct machine *machine, const struct placement *
     }
 }
 
+static bool uses_bundle(const struct machine *machine)
+{
+    return machine_has_embedded_certificate(machine) && access(machine->bundle_path, F_OK) == 0;
+}
+
 void machine_member_options(const struct machine *machine, unsigned shard,
                             struct options *ret_options)
 {
@@ -129,9 +133,12 @@ void machine_member_options(const struct machine *machine, unsigned shard,
     const struct placement *own = &member->placement;
     options_copy(machine->options, ret_options);
     select_directory(ret_options, shard);
-    if (machine_has_embedded_certificate(machine) && access(machine->bundle_path, F_OK) == 0) {
+    if (uses_bundle(machine)) {
         assign(ret_options, OPTION_TLS_CERT, "%s", machine->bundle_path);
         assign(ret_options, OPTION_TLS_CA, "%s", machine->bundle_path);
+    }
+    if (own->id != 0 && machine->is_enrolled) {
+        assign(ret_options, OPTION_WITNESS, own->is_witness ? "yes" : NULL);
     }
     if (own->id == 0 || member->is_from_file) {
         return;
@@ -169,4 +176,63 @@ struct io_share machine_share(const struct machine *machine, unsigned own)
     share.memory_parts = machine->members[own].placement.is_witness ? 0 : share.memory_parts;
     share.disk_parts = has_own_disk[own] ? 1 : share.disk_parts;
     return share;
+}
+
+/* ---- clients ---- */
+
+bool machine_list_members(const struct machine *machine, struct buf *out)
+{
+    for (unsigned shard = 0; shard < SHARDS_MAX && machine->contacts[shard].count > 0; shard++) {
+        const struct address_list *contacts = &machine->contacts[shard];
+        struct address_list list = *contacts;
+        for (size_t i = 0; i < contacts->count; i++) {
+            if (contacts->at[i].id != machine->members[shard].placement.id) {
+                host_list_move_last(&list, contacts->at[i].id);
+            }
+        }
+        if (shard > 0) {
+            out->data[out->size - 1] = '/';
+        }
+        address_list_write(&list, out);
+    }
+    return machine->contacts[0].count > 0;
+}
+
+static const char *no_environment(void *, const char *)
+{
+    return NULL;
+}
+
+static void replace_line(struct options *options, enum option_id id, const char *text)
+{
+    if (options->values[id].source <= OPTION_FROM_FILE) {
+        assign(options, id, "%s", text);
+    }
+}
+
+/* The client's own options, such as --node-id, say nothing about the machine. */
+void machine_guide_client(struct options *options)
+{
+    if (options->file == NULL || options->file->is_for_client ||
+        (options->subcommand->owner & OWNERS_CONNECTED) == 0) {
+        return;
+    }
+    const struct slice word = slice_of_string("server");
+    char error[OPTIONS_ERROR_SIZE];
+    struct options server;
+    CHECK(options_parse(&word, 1, no_environment, NULL, &server, error, sizeof error) == 0);
+    options_use_file(&server, options->file);
+    server.file = options->file;
+    struct machine *machine = machine_load(&server);
+    struct buf list = {0};
+    if (machine != NULL && machine_list_members(machine, &list)) {
+        replace_line(options, OPTION_CLUSTER, (const char *)list.data);
+    }
+    if (machine != NULL && uses_bundle(machine)) {
+        replace_line(options, OPTION_TLS_CA, machine->bundle_path);
+    }
+    buf_done(&list);
+    machine_free(machine);
+    server.file = NULL;
+    options_done(&server);
 }

@@ -99,6 +99,9 @@ static void take_member(struct machine *machine, const struct assignment_respons
         next.placement = member->placement;
         next.placement.cluster_id = response->cluster_id;
         next.placement.machine[0] = '\0';
+    } else if (member->is_converted && next.placement.id == member->placement.id) {
+        next.is_converted = next.placement.is_witness != member->placement.is_witness;
+        next.placement.is_witness = member->placement.is_witness;
     }
     for (size_t i = 0; i < response->member_count; i++) {
         const struct placement *peer = &response->members[i].placement;

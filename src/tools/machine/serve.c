@@ -6,9 +6,6 @@
 #include "server/process/server.h"
 #include "tools/machine/machine.h"
 
-#include <libgen.h>
-#include <unistd.h>
-
 int machine_serve(const struct machine *machine, unsigned shard, struct supervision supervision)
 {
     struct options options;
@@ -19,19 +16,11 @@ int machine_serve(const struct machine *machine, unsigned shard, struct supervis
     return exit_status;
 }
 
-/* A file that names its members can still run them where the machine cannot save its state. */
 static bool prepare(struct machine *machine, char error[SERVER_MISTAKE_SIZE])
 {
-    char directory[PATH_MAX];
-    (void)snprintf(directory, sizeof directory, "%s", machine->file->path);
-    const bool is_read_only = machine->is_enrolled && access(dirname(directory), W_OK) != 0;
-    if (is_read_only) {
-        (void)snprintf(error, SERVER_MISTAKE_SIZE,
-                       "this machine cannot get members or certificates from the cluster, because "
-                       "the directory of %.300s is not writable",
-                       machine->file->path);
-        if (machine->file->settings[OPTION_MACHINE].line != 0 ||
-            access(machine->bundle_path, F_OK) == 0) {
+    bool is_fatal = false;
+    if (!machine_can_save(machine, error, SERVER_MISTAKE_SIZE, &is_fatal)) {
+        if (is_fatal) {
             return false;
         }
         machine_log(machine, SHARDS_MAX, KVAPP_LOG_WARN, "%s", error);

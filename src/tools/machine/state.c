@@ -10,6 +10,7 @@
 #include "server/process/server.h"
 #include "tools/cert/pem_keys.h"
 
+#include <libgen.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -59,8 +60,8 @@ static void buf_field(struct codec *codec, struct buf *buf)
 static void member_fields(struct codec *codec, struct machine_member *member)
 {
     bool exists = member->placement.id != 0;
-    bool *const flags[] = {&exists, &member->is_from_file, &member->is_removed, &member->has_run,
-                           &member->is_of_shard};
+    bool *const flags[] = {&exists,          &member->is_from_file, &member->is_removed,
+                           &member->has_run, &member->is_of_shard,  &member->is_converted};
     codec_many_flags(codec, flags, sizeof flags / sizeof flags[0]);
     if (exists) {
         placement_fields(codec, &member->placement);
@@ -78,6 +79,7 @@ static void machine_fields(struct codec *codec, struct machine *machine)
     codec_require(codec, format == STATE_FORMAT);
     address_field(codec, machine->name);
     codec_u64(codec, &machine->cluster_digest);
+    codec_u64(codec, &machine->witness_lines);
     codec_u64(codec, &machine->members_digest);
     codec_u64(codec, &machine->blocks_digest);
     codec_u64(codec, &machine->onto_digest);
@@ -152,13 +154,17 @@ static uint64_t add_to_digest(uint64_t digest, const char *text)
 static void read_file(struct machine *machine)
 {
     static const enum option_id of_member[] = {OPTION_NODE_ID, OPTION_BIND, OPTION_CLUSTER,
-                                               OPTION_JOIN, OPTION_WITNESS};
+                                               OPTION_JOIN};
     const struct config_file *file = machine->file;
     const char *name = text_in(file, CONFIG_COMMON, OPTION_MACHINE);
     const bool has_one =
         !config_file_has_sections(file) &&
         (file->settings[OPTION_BIND].line != 0 || file->settings[OPTION_NODE_ID].line != 0);
     for (unsigned shard = 0; shard < SHARDS_MAX; shard++) {
+        if (shard == 0 || file->sections[shard] != NULL) {
+            machine->witness_lines |= config_file_setting(file, shard, OPTION_WITNESS)->number
+                                      << shard;
+        }
         if (file->sections[shard] == NULL && !(has_one && shard == 0)) {
             continue;
         }
@@ -225,9 +231,11 @@ static void name_state(const struct machine *machine, unsigned shard, char ret_p
     }
 }
 
-/* Returns NULL if the state is missing or damaged, or that of another machine or cluster. */
-static struct machine *read_state(const struct machine *first, const char *path)
+/* Returns NULL if the state is missing or damaged. */
+static struct machine *read_state(const struct machine *machine, unsigned shard)
 {
+    char path[PATH_SIZE];
+    name_state(machine, shard, path);
     struct buf bytes = {0};
     struct machine *saved = memory_new(1, sizeof *saved);
     bool is_valid = pem_read_file(path, &bytes) && bytes.size > sizeof(uint64_t);
@@ -236,10 +244,7 @@ static struct machine *read_state(const struct machine *first, const char *path)
         struct codec codec = codec_decoder(slice_of(bytes.data, size));
         machine_fields(&codec, saved);
         is_valid = reader_finished(&codec.in) &&
-                   get_u64(bytes.data + size) == hash_bytes(bytes.data, size) &&
-                   strcmp(saved->name, first->name) == 0 &&
-                   (first->onto_digest == 0 || saved->onto_digest == first->onto_digest) &&
-                   (first->cluster_digest == 0 || saved->cluster_digest == first->cluster_digest);
+                   get_u64(bytes.data + size) == hash_bytes(bytes.data, size);
     }
     buf_done(&bytes);
     if (!is_valid) {
@@ -249,30 +254,54 @@ static struct machine *read_state(const struct machine *first, const char *path)
     return saved;
 }
 
-/* An operator who edits a member in the file, as for `kvapp init --move`, overrides the cluster. */
+/* Returns NULL for the state of another machine or cluster. A data directory that has moved here
+ * still tells the role of its member, which `kvapp init --move` cannot know. */
+static struct machine *read_own_state(struct machine *first, unsigned shard)
+{
+    struct machine *saved = read_state(first, shard);
+    if (saved == NULL ||
+        (strcmp(saved->name, first->name) == 0 &&
+         (first->onto_digest == 0 || saved->onto_digest == first->onto_digest) &&
+         (first->cluster_digest == 0 || saved->cluster_digest == first->cluster_digest))) {
+        return saved;
+    }
+    if (shard < SHARDS_MAX &&
+        saved->members[shard].placement.id == first->members[shard].placement.id) {
+        first->members[shard].placement.is_witness = saved->members[shard].placement.is_witness;
+    }
+    machine_free(saved);
+    return NULL;
+}
+
+/* An operator who edits the file overrides the cluster. Other addresses, as for `kvapp init
+ * --move`, keep the role. Otherwise a `witness` line that comes or goes converts the member. */
 static void take_edits(struct machine *saved, const struct machine *first)
 {
     for (size_t shard = 0; shard < SHARDS_MAX; shard++) {
-        const uint64_t id = saved->members[shard].placement.id;
-        if (saved->members_digest != first->members_digest &&
-            (id == first->members[shard].placement.id || saved->members[shard].is_from_file)) {
-            const uint64_t generation = saved->members[shard].generation;
-            saved->members[shard] = first->members[shard];
-            saved->members[shard].generation = generation;
+        struct machine_member *member = &saved->members[shard];
+        const struct machine_member old = *member;
+        const bool is_same = old.placement.id == first->members[shard].placement.id;
+        if (saved->members_digest != first->members_digest && (is_same || old.is_from_file)) {
+            *member = first->members[shard];
+            member->generation = old.generation;
+            if (is_same && !old.is_from_file) {
+                member->placement.is_witness = old.placement.is_witness;
+            }
+        } else if (((saved->witness_lines ^ first->witness_lines) >> shard & 1) != 0) {
+            member->placement.is_witness = (first->witness_lines >> shard & 1) != 0;
+            member->is_converted = true;
         }
     }
     saved->members_digest = first->members_digest;
+    saved->witness_lines = first->witness_lines;
 }
 
 /* Takes over `first`. */
 static struct machine *continue_from(struct machine *first)
 {
-    char path[PATH_SIZE];
-    name_state(first, SHARDS_MAX, path);
-    struct machine *saved = read_state(first, path);
+    struct machine *saved = read_own_state(first, SHARDS_MAX);
     for (unsigned shard = 0; shard < SHARDS_MAX && saved == NULL; shard++) {
-        name_state(first, shard, path);
-        saved = read_state(first, path);
+        saved = read_own_state(first, shard);
     }
     if (saved == NULL) {
         return first;
@@ -334,6 +363,22 @@ static void give_to_owner(const struct machine *machine, const char *path)
     if (geteuid() == 0 && stat(machine->file->path, &about) == 0 && about.st_uid != 0) {
         (void)!lchown(path, about.st_uid, about.st_gid);
     }
+}
+
+bool machine_can_save(const struct machine *machine, char *error, size_t error_size,
+                      bool *ret_is_fatal)
+{
+    char directory[PATH_MAX];
+    (void)snprintf(directory, sizeof directory, "%s", machine->file->path);
+    if (!machine->is_enrolled || access(dirname(directory), W_OK) == 0) {
+        return true;
+    }
+    *ret_is_fatal = machine->file->settings[OPTION_MACHINE].line != 0 ||
+                    access(machine->bundle_path, F_OK) == 0;
+    return EXPLAINED(false, error, error_size,
+                     "this machine cannot get members or certificates from the cluster, because "
+                     "the directory of %.300s is not writable",
+                     machine->file->path);
 }
 
 /* A copy goes only into the directory of a confirmed member, so release 0.8 never finds one, and an

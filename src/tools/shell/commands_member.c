@@ -144,8 +144,7 @@ static enum exit_status run_move(struct cli *cli, const struct cli_call *call)
         !new_member_check_address(cli, edit.address)) {
         return EXIT_USAGE;
     }
-    char path[CLUSTER_PATH_SIZE];
-    if (!cluster_directory_find(cli_config_path(cli), path)) {
+    if (cli_config_path(cli) == NULL) {
         return change(cli, flags_of(call), &edit, 1);
     }
     char error[OPTIONS_ERROR_SIZE];
@@ -181,9 +180,8 @@ static enum exit_status run_move_list(struct cli *cli, const struct cli_call *ca
     return change(cli, flags_of(call), edits, moved.count);
 }
 
-static enum exit_status run_list(struct cli *cli, const struct cli_call *call)
+static enum exit_status run_list(struct cli *cli, const struct cli_call *)
 {
-    (void)call;
     struct kvapp_peers peers;
     int status = kvapp_members(cli->client, &peers);
     if (status != 0) {
@@ -439,8 +437,7 @@ static enum exit_status replace(struct cli *cli, struct flags flags, struct new_
     if (exit_status != EXIT_DONE) {
         return exit_status;
     }
-    size_t count = edits_left(&peers, old, new, edits);
-    return change(cli, flags, edits, count);
+    return change(cli, flags, edits, edits_left(&peers, old, new, edits));
 }
 
 static enum exit_status choose_replacement(struct cli *cli, struct flags flags,
@@ -528,6 +525,13 @@ static const struct part parts[] = {
         .argument_count = 3,
         .changes = true,
         .run = run_replace,
+    },
+    {
+        .name = "convert",
+        .arguments = " ID witness|data",
+        .help = "Restart a member of a machine as a witness or as a data member",
+        .argument_count = 3,
+        .run = new_member_convert,
     },
     {
         .name = "move",

@@ -9,6 +9,7 @@
 #include "tools/connection/shard_discovery.h"
 #include "tools/setup/host_list.h"
 #include "tools/setup/running_options.h"
+#include "tools/shell/commands_member.h"
 #include "tools/shell/shard_admin/machine_room.h"
 #include "tools/shell/start_advice.h"
 
@@ -250,6 +251,19 @@ static enum exit_status find_id(struct cli *cli, struct new_member *new)
     return EXIT_DONE;
 }
 
+/* The leader refuses such a change, and explains it. */
+static bool takes_address_of_other(const struct new_member *new)
+{
+    for (size_t i = 0; i < new->peers.count; i++) {
+        const struct kvapp_peer *peer = &new->peers.at[i];
+        if (peer->id != new->member.id && peer->id != new->leaving &&
+            strcmp(peer->address, new->member.address) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A member that stays on its host stays on its machine. */
 static enum exit_status find_machine(struct new_member *new)
 {
@@ -290,7 +304,7 @@ enum exit_status new_member_prepare(struct cli *cli, struct new_member *new)
         return cli_show_error(cli, status);
     }
     inherit_role(new);
-    return machines->is_described ? find_machine(new) : EXIT_DONE;
+    return machines->is_described && !takes_address_of_other(new) ? find_machine(new) : EXIT_DONE;
 }
 
 void new_member_done(struct new_member *new)
@@ -459,5 +473,74 @@ enum exit_status new_member_advise(struct cli *cli, struct new_member *new)
     }
     (void)fflush(cli->output.out);
     output_write(stderr, buf_slice(&new->notes));
+    return exit_status;
+}
+
+/* ---- another role ---- */
+
+/* The placement of a member that has just been converted is ahead of the membership. */
+static bool keeps_data_majority(const struct new_member *new)
+{
+    size_t voter_count = 0;
+    size_t data_count = 0;
+    for (const struct kvapp_peer *peer = new->peers.at; peer < new->peers.at + new->peers.count;
+         peer++) {
+        struct placement other;
+        (void)machines_find_member(&new->machines, new->placement.shard, peer, &other);
+        voter_count += peer->voter;
+        data_count += peer->voter && peer->connected && !peer->witness && !other.is_witness &&
+                      peer->id != new->member.id;
+    }
+    return 2 * data_count > voter_count;
+}
+
+static enum exit_status convert(struct cli *cli, struct new_member *new)
+{
+    const uint64_t id = new->member.id;
+    const struct kvapp_peer *peer = host_list_find_peer(&new->peers, id);
+    if (peer == NULL) {
+        return output_usage(&cli->output, "Error: node %" PRIu64 " is not a member", id);
+    }
+    unsigned shard = 0;
+    while (shard < SHARDS_MAX &&
+           !machines_find_member(&new->machines, shard, peer, &new->placement)) {
+        shard++;
+    }
+    if (shard == SHARDS_MAX) {
+        return output_refuse(&cli->output,
+                             "the cluster describes no machine for node %" PRIu64
+                             "; restart that server with or without --witness instead",
+                             id);
+    }
+    if (new->is_witness && !keeps_data_majority(new)) {
+        return output_refuse(&cli->output,
+                             "without node %" PRIu64
+                             ", the running data members would be no majority of the voters",
+                             id);
+    }
+    new->placement.is_witness = new->is_witness;
+    const enum exit_status exit_status =
+        machines_place(&new->machines, &new->placement, NULL, false);
+    if (exit_status == EXIT_DONE && cli->output.json) {
+        output_json(&cli->output, json_pack("{s:b}", "ok", true));
+    }
+    return exit_status;
+}
+
+enum exit_status new_member_convert(struct cli *cli, const struct cli_call *call)
+{
+    struct new_member new = {.is_witness = slice_is_word(call->arguments[2], "witness")};
+    if (!commands_member_parse_id(cli, call->arguments[1], &new.member.id)) {
+        return EXIT_USAGE;
+    }
+    if (!new.is_witness && !slice_is_word(call->arguments[2], "data")) {
+        return output_usage(&cli->output, "Error: the role must be `witness` or `data`");
+    }
+    const int status = new_member_get_members(cli, true, &new.peers);
+    enum exit_status exit_status =
+        status == 0 ? machines_open(&new.machines, cli, cli->client) : cli_show_error(cli, status);
+    new.machines.has_directory = false; /* The machine needs no file. */
+    exit_status = exit_status != EXIT_DONE ? exit_status : convert(cli, &new);
+    new_member_done(&new);
     return exit_status;
 }

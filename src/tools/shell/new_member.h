@@ -46,6 +46,9 @@ enum exit_status new_member_prepare(struct cli *cli, struct new_member *new);
  * Only the first call has an effect. */
 enum exit_status new_member_advise(struct cli *cli, struct new_member *new);
 
+/* `member convert`: changes the role in a placement, and the machine then restarts the member. */
+enum exit_status new_member_convert(struct cli *cli, const struct cli_call *call);
+
 void new_member_done(struct new_member *new);
 
 /* Returns the `cluster` line of the client's file as it is now, with the shards that splits have
