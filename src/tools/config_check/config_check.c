@@ -23,6 +23,7 @@
 #include "server/process/server_review.h"
 #include "tools/common/exit_status.h"
 #include "tools/config_check/machine_check.h"
+#include "tools/machine/machine.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -109,7 +110,8 @@ static const char *read_empty_variable(void *context, const char *name)
     return value != NULL && value[0] == '\0' ? value : NULL;
 }
 
-static void check_server(struct checked *checked, struct options *options)
+/* `is_idle`: the member is only an example, so the data directory may belong to another. */
+static void check_server(struct checked *checked, struct options *options, bool is_idle)
 {
     const bool joins = options_given(options, OPTION_JOIN);
     const bool is_shared = !checked->is_complete && choose_member(options);
@@ -119,7 +121,7 @@ static void check_server(struct checked *checked, struct options *options)
     if (checked->mistakes == 0) {
         struct findings findings = {0};
         server_review(options, &findings); /* before machine_check gives up root's permissions */
-        checked->mistakes = machine_check(options, is_shared);
+        checked->mistakes = machine_check(options, is_shared || is_idle);
         print_findings(checked, &findings);
     }
     if (is_shared && checked->mistakes == before) {
@@ -129,28 +131,69 @@ static void check_server(struct checked *checked, struct options *options)
     }
 }
 
-/* Stops at the first section with a mistake, since the others would repeat those of common lines.
- */
-static void check_sections(struct checked *checked, const struct options *options)
+/* A machine without members is checked with one that it might get. Returns whether it has none. */
+static bool add_example(struct machine *machine)
 {
+    for (unsigned shard = 0; shard < SHARDS_MAX; shard++) {
+        if (machine_runs(machine, shard)) {
+            return false;
+        }
+    }
     char error[OPTIONS_ERROR_SIZE];
+    const char *seeds = options_string(machine->options, OPTION_CLUSTER);
+    struct machine_member *member = &machine->members[0];
+    *member = (struct machine_member){.placement = {.id = INT32_MAX, .priority = 1}};
+    memcpy(member->placement.address, machine->name, ADDRESS_SIZE_MAX);
+    if (seeds == NULL ||
+        address_list_parse_shard(seeds, 0, &member->peers, error, sizeof error) != 0) {
+        address_list_add(&member->peers, member->placement.id, machine->name);
+    }
+    return true;
+}
+
+/* Stops at the first member with a mistake, since the others would repeat those of common lines. */
+static void check_members(struct checked *checked, struct machine *machine)
+{
+    const struct options *options = machine->options;
     const size_t before = checked->mistakes;
-    for (unsigned shard = 0; checked->mistakes == before &&
-                             (shard = config_file_next_shard(options->file, shard)) < SHARDS_MAX;
-         shard++) {
-        struct options own;
-        options_of_shard(options, shard, &own);
-        check_server(checked, &own);
-        options_done(&own);
+    const bool is_idle = before == 0 && add_example(machine);
+    size_t count = 0;
+    for (unsigned shard = 0; shard < SHARDS_MAX && checked->mistakes == before; shard++) {
+        if (machine_selects(machine, shard)) {
+            struct options own;
+            machine_member_options(machine, shard, &own);
+            check_server(checked, &own, is_idle);
+            options_done(&own);
+            count++;
+        }
     }
     checked->file = options->file;
-    if (checked->mistakes == 0 && !shard_check_conflicts(options, error, sizeof error)) {
-        (void)fprintf(stderr, "%s\n", error);
-        checked->mistakes++;
+    if (checked->mistakes > 0) {
+        return;
+    }
+    char error[OPTIONS_ERROR_SIZE] = "this machine has no member of that shard";
+    bool is_fatal = true;
+    /* By now, root has become the owner of the data. */
+    if (count == 0 ||
+        (!options->file->has_selection && !shard_check_conflicts(options, error, sizeof error)) ||
+        !machine_can_save(machine, error, sizeof error, &is_fatal)) {
+        (void)fprintf(stderr, "%s%s\n", is_fatal ? "" : "note: ", error);
+        checked->mistakes += is_fatal;
     }
 }
 
-/* Checks the options of the file together. `given` may select one section. */
+static void check_all(struct checked *checked, struct options *options)
+{
+    struct machine *machine = machine_load(options);
+    if (machine == NULL) {
+        check_server(checked, options, false);
+    } else {
+        check_members(checked, machine);
+    }
+    machine_free(machine);
+}
+
+/* Checks the options of the file together. `given` may select one shard. */
 static void check_together(struct checked *checked, struct config_file *file,
                            const struct options *given)
 {
@@ -161,16 +204,15 @@ static void check_together(struct checked *checked, struct config_file *file,
     CHECK(err == 0);
     options_use_file(&options, file);
     options.file = file;
-    if (!config_file_has_sections(file)) {
-        if (options_given(given, OPTION_SHARD)) {
-            options.values[OPTION_SHARD] = given->values[OPTION_SHARD];
-        }
-        check_server(checked, &options);
-    } else if (!options_given(given, OPTION_SHARD)) {
-        check_sections(checked, &options);
-    } else if (options_select_shard(&options, (unsigned)options_number(given, OPTION_SHARD), error,
-                                    sizeof error) == 0) {
-        check_server(checked, &options);
+    const unsigned shard = (unsigned)options_number(given, OPTION_SHARD);
+    const bool has_shard = options_given(given, OPTION_SHARD);
+    if (has_shard) {
+        options.values[OPTION_SHARD] = given->values[OPTION_SHARD];
+    }
+    if (!has_shard || !config_file_has_sections(file) ||
+        (file->sections[shard] == NULL && config_file_is_of_machine(file)) ||
+        options_select_shard(&options, shard, error, sizeof error) == 0) {
+        check_all(checked, &options);
     } else {
         (void)fprintf(stderr, "%s\n", error);
         checked->mistakes++;
@@ -292,11 +334,7 @@ static int check_start(const struct options *given)
         return EXIT_FAILED;
     }
     struct checked checked = {.is_complete = true};
-    if (config_file_has_sections(options.file) && !options.file->has_selection) {
-        check_sections(&checked, &options);
-    } else {
-        check_server(&checked, &options);
-    }
+    check_all(&checked, &options);
     size_t count = 0;
     for (enum option_id id = 0; id < OPTION_COUNT; id++) {
         count += options_given(&options, id);

@@ -10,11 +10,11 @@
 #include "tools/probe/probe.h"
 
 #include "base/memory.h"
-#include "config/config_file.h"
 #include "server/option_checks/server_options.h"
 #include "server/options.h"
 #include "server/server.h"
 #include "tools/connection/resp_channel.h"
+#include "tools/machine/machine.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -225,22 +225,32 @@ enum probe_access probe_access(struct io *io, const struct options *options)
                                                                : PROBE_ACCESS_UNKNOWN;
 }
 
-/* If the file has sections, the check must pass for all servers, or `leader` for any of them. */
+/* The check must pass for all servers of a machine, or `leader` for any of them. Without members,
+ * a machine is only live: a restart would not help it. */
 static int ask_all(struct io *io, const struct options *options, const char *page)
 {
-    if (!config_file_has_sections(options->file) || options->file->has_selection) {
+    struct machine *machine = machine_load(options);
+    if (machine == NULL) {
         return ask(io, options, page);
     }
     int best = PROBE_USAGE;
     int worst = PROBE_YES;
-    for (unsigned shard = 0; (shard = config_file_next_shard(options->file, shard)) < SHARDS_MAX;
-         shard++) {
-        struct options own;
-        options_of_shard(options, shard, &own);
-        const int status = ask(io, &own, page);
-        options_done(&own);
-        best = status < best ? status : best;
-        worst = status > worst ? status : worst;
+    size_t count = 0;
+    for (unsigned shard = 0; shard < SHARDS_MAX; shard++) {
+        if (machine_selects(machine, shard)) {
+            struct options own;
+            machine_member_options(machine, shard, &own);
+            const int status = ask(io, &own, page);
+            options_done(&own);
+            best = status < best ? status : best;
+            worst = status > worst ? status : worst;
+            count++;
+        }
+    }
+    machine_free(machine);
+    if (count == 0) {
+        (void)puts("the cluster has assigned no such member to this machine");
+        return strcmp(page, "live") == 0 ? PROBE_YES : PROBE_NO;
     }
     return strcmp(page, "leader") == 0 ? best : worst;
 }
