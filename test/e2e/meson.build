@@ -10,7 +10,7 @@ foreach file : [
     'test_full.py', 'test_full_log.py', 'test_health.py', 'test_http.py',
     'test_examples.py', 'test_manual_migration.py', 'test_manual_pages.py',
     'test_init.py', 'test_init_hosts.py', 'test_init_move.py', 'test_initial_admin.py',
-    'test_inspect.py',
+    'test_inspect.py', 'test_machine_tools.py',
     'test_lock.py', 'test_members.py', 'test_memory.py', 'test_metrics.py', 'test_monitoring.py',
     'test_network.py', 'test_paths.py', 'test_protections.py', 'test_reads.py', 'test_repair.py',
     'test_minority.py', 'test_reset_admin.py', 'test_trust.py', 'test_trust_hosts.py',

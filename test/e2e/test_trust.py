@@ -148,7 +148,7 @@ def a_new_user_never_gets_an_old_key(env: Environment) -> None:
 
 
 @case(timeout=60)
-def administrators_can_revoke_their_own_key_and_a_shared_server_key(env: Environment) -> None:
+def administrators_can_revoke_their_own_key_and_one_that_the_quorum_needs(env: Environment) -> None:
     terminal = Terminal(env)
     address = client_address(terminal.init(3, "--tls-clients", "required")[0])
     certs = terminal.directory / "certs"
@@ -157,10 +157,12 @@ def administrators_can_revoke_their_own_key_and_a_shared_server_key(env: Environ
     expect("has been revoked" in whoami(address, old), "the old key")
     terminal.run("reset-admin", "--data-dir", terminal.servers[2].data, "--new-password-file",
                  password_file(terminal))
-    expect("no quorum" in terminal.run("client", "revoke", "server", "1", status=1), "one host")
-    for server in terminal.servers.values():
-        wait_until(lambda one=server: "reloaded the certificate" in one.log(), WAIT_S, "a reload")
+    terminal.servers[3].terminate()
+    terminal.wait_for_voters([1, 2])
+    expect("no quorum" in terminal.run("client", "revoke", "server", "1", status=1), "one is down")
+    wait_until(lambda: "reloaded the certificate" in terminal.servers[1].log(), WAIT_S, "a reload")
     expect("Revoked 1 key" in terminal.run("client", "revoke", "reapply"), "the second step")
+    terminal.start(3, "--config", str(terminal.directory / "server-3.conf"))
     terminal.wait_for_voters([1, 2, 3])
     expect_equal(terminal.run("client", "get", "planet"), "earth\n", "the key")
     listed = terminal.directory / "revoked.txt"

@@ -18,8 +18,8 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import resp
 from cluster import Environment
-from hosts import (PROTECTIONS, WAIT_S, Load, Site, http_status, redis_reply, refusals, site_of,
-                   wait_for_new_certificates)
+from hosts import (PROTECTIONS, WAIT_S, Load, Site, certificate_of, http_status, redis_reply,
+                   refusals, site_of, wait_for_new_certificates)
 from manual import commands_of
 from namespaces import enter_namespaces
 from tap import case, expect, expect_equal, run, wait_until
@@ -39,7 +39,11 @@ def steal_user(site: Site, user: str) -> Path:
 
 
 def steal_server(site: Site, host: str) -> Path:
-    return steal(site, *(site.directory / f"certs/server-{host}{end}.pem" for end in ("", "-key")))
+    """Python needs the machine's certificate first, and the file has the CA before it."""
+    stolen = site.root / f"stolen-{host}.pem"
+    text = (site.root / host / "kvapp.conf").read_text(encoding="ascii")
+    stolen.write_text(text[text.rindex("-----BEGIN CERTIFICATE"):], encoding="ascii")
+    return stolen
 
 
 def tls_of(site: Site, stolen: Path) -> ssl.SSLContext:
@@ -123,10 +127,13 @@ def a_leaked_server_file_is_revoked(env: Environment) -> None:
         expect(joins(site, "db1", stolen), "the key is valid so far")
         site.paste("kvapp client leader transfer 2")
         revoke, install = commands_of("SECURITY.md", "A leaked server file")
+        site.paste("rm ~/.config/kvapp/server-[23].conf")
         site.expect_printed([install], site.paste(revoke))
         expect_equal(redis_reply("db1", 9080, innocent), "b'earth'", "a read without db2")
         wait_until(lambda: "has been revoked" in site.attempt("kvapp client health")[1], WAIT_S,
                    "health names the revocation")
+        status, output = site.attempt(install.replace("ssh db2", "ssh db3"))
+        expect(status == 1 and "for db2:8080, but" in output, "another machine's key", output)
         site.paste(install)
         site.wait_for_health()
         expect_locked_out(site, stolen)
@@ -154,29 +161,53 @@ def a_lost_administrators_machine_is_replaced(env: Environment) -> None:
         before = refusals(site, "db1")
         stolen = steal_user(site, "admin")
         opened = connect_everywhere(site, tls_of(site, stolen))
+        old = {host: certificate_of(site, host) for host in site.running()}
+        machine_key = steal_server(site, "db3")
         shutil.rmtree(site.directory)
-        recover, drop = commands_of("SECURITY.md", "A lost administrator's machine")
+        recover, revoke, drop = commands_of("SECURITY.md", "A lost administrator's machine")
         output = site.paste(recover)
         expect_closed(opened)
-        site.expect_printed([drop], output)
+        site.expect_printed([revoke, drop], output)
         site.install(output)
         site.wait_for_health()
         site.paste("kvapp cert --dir ~/.config/kvapp/certs --user shop --user app")
-        wait_for_new_certificates(site)
+        wait_for_new_certificates(site, old)
         load = Load(site, site.tls("shop"))
+        expect("Revoked 3 keys" in site.paste(revoke), "the machines' old keys")
+        expect_locked_out(site, machine_key)
         opened = connect_everywhere(site, tls_of(site, stolen))
-        site.install(site.paste(drop))
+        site.paste(drop)
+        site.wait_for_authorities()
         expect_closed(opened)
         load.finish()
         site.wait_for_health()
         expect_locked_out(site, stolen)
         with socket.create_connection(("db3", 9080), WAIT_S) as plain:
             site.tls("shop").wrap_socket(plain, server_hostname="db.example").close()
-        for command in re.findall(r"(?m)^    (scp .*|kvapp server .*)",
-                                  site.paste("kvapp client member add db4")):
-            site.paste(command)
+        site.join(site.paste("kvapp client member add db4"))
         site.wait_for_voters([1, 2, 3, 4])
         expect_equal(refusals(site, "db4"), before, "the refusals of a new server")
+
+
+@case(timeout=180)
+def a_lost_administrators_machine_is_replaced_with_shards(env: Environment) -> None:
+    with site_of(env, PROTECTIONS) as site:
+        site.paste("for key in a b; do kvapp client put $key old; done")  # one for each shard
+        site.paste("kvapp client config set check-slots enforce")
+        site.join(site.paste("kvapp client shard split 0 db4 db5 --witness db6 --yes --no-wait"))
+        site.paste("kvapp client shard split")
+        stolen = steal_server(site, "db4")
+        shutil.rmtree(site.directory)
+        recover, *steps = commands_of("SECURITY.md", "A lost administrator's machine")
+        site.install(site.paste(recover.replace("db1", "db4")))
+        wait_until(lambda: "has old" not in site.paste("kvapp client machines"), WAIT_S, "reports")
+        site.wait_for_health()
+        for step in steps:
+            site.paste(step)
+        site.wait_for_health()
+        expect_equal(site.paste("for key in a b; do kvapp client getset $key new; done"),
+                     "old\n" * 2, "the keys")
+        expect_locked_out(site, stolen)
 
 
 @case(timeout=180)
@@ -196,10 +227,10 @@ def a_restore_keeps_the_ca_the_protections_and_later_revocations(env: Environmen
         site.paste("kvapp client revoke user app")
         for host in site.running():
             site.servers[host].kill()
-            site.paste("rm -r data kvapp.conf audit.log; cp ~/monday.kvapp .", site.root / host)
+            site.paste("rm -r data kvapp.conf* audit.log; cp ~/monday.kvapp .", site.root / host)
 
         init, restore, start = commands_of("BACKUP.md", "Restoring a backup")
-        for command in re.findall(r"(?m)^    (scp .*)", site.paste(init)):
+        for command in re.findall(r"(?m)^    (ssh .*)", site.paste(init)):
             site.paste(command)
         for host in site.copied:
             output = site.paste(restore, site.root / host)
@@ -219,40 +250,50 @@ def the_ca_is_rotated_under_load(env: Environment) -> None:
         site.wait_for_voters([1, 2, 3])
         stolen = steal_user(site, "admin")
         opened = connect_everywhere(site, tls_of(site, stolen))
+        old = {host: certificate_of(site, host) for host in site.running()}
         load = Load(site, site.tls("app"))
         for step, command in enumerate(commands_of("SECURITY.md", "Rotating the CA")):
-            output = site.paste(command, site.directory)
+            site.paste(command, site.directory)
             if step == 1:  # The application reconnects with its new certificate.
                 site.paste("kvapp cert --dir certs --user app", site.directory)
                 load.finish()
                 load = Load(site, site.tls("app"))
             load.tls = site.tls("app")
-            site.install(output)
-            wait_for_new_certificates(site)
+            site.wait_for_authorities()
             site.wait_for_health()
         load.finish()
+        wait_for_new_certificates(site, old)
         expect_closed(opened)
         expect_locked_out(site, stolen)
         for host in site.running():
             with socket.create_connection((host, 9080), WAIT_S) as plain:
                 site.tls("app").wrap_socket(plain, server_hostname="db.example").close()
         site.paste("kvapp client put planet earth")
+        for command in ("server --probe ready --config kvapp.conf", "config check kvapp.conf",
+                        "client --config kvapp.conf --tls-cert ~/.config/kvapp/admin.conf status"):
+            site.paste(f"ssh db2 kvapp {command}")
+        shutil.rmtree(site.directory)
+        site.paste(commands_of("SECURITY.md", "A lost administrator's machine")[0])
+        with socket.create_connection(("db3", 9080), WAIT_S) as plain:
+            site.tls().wrap_socket(plain, server_hostname="db3").close()  # The export has that CA.
 
 
 @case(timeout=120)
 def a_lost_ca_key_is_replaced(env: Environment) -> None:
     with site_of(env, PROTECTIONS) as site:
         site.wait_for_voters([1, 2, 3])
+        old = {host: certificate_of(site, host) for host in site.running()}
         site.paste("rm -r certs && kvapp cert --dir certs", site.directory)
         status, output = site.attempt("kvapp cert --renew")
         expect(status == 1 and "not the CA of this cluster" in output, "another CA", output)
         site.paste("rm -r certs && kvapp client put planet earth", site.directory)
         for command in (*commands_of("SECURITY.md", "A lost CA key"),
                         commands_of("SECURITY.md", "Rotating the CA")[2]):
-            site.install(site.paste(command, site.directory))
+            site.paste(command, site.directory)
             site.wait_for_health()
         site.paste("kvapp cert --dir certs --user app", site.directory)
-        wait_for_new_certificates(site)
+        site.wait_for_authorities()
+        wait_for_new_certificates(site, old)
         expect_equal(site.paste("kvapp client get planet"), "earth\n", "the key")
 
 

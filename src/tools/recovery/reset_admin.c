@@ -5,6 +5,7 @@
 #include "config/config_file.h"
 #include "config/program/password.h"
 #include "tools/common/exit_status.h"
+#include "tools/machine/machine.h"
 #include "tools/recovery/recover_candidates.h"
 #include "tools/setup/handover.h"
 
@@ -111,15 +112,19 @@ static int ask_server(const struct options *options, const char *request)
 }
 
 /* Finds the members before anything changes. */
-static int prepare_export(const struct options *options, struct recover_candidate *ret_server)
+static int prepare_export(const struct options *options, const struct machine *machine,
+                          struct recover_candidate *ret_server)
 {
-    if (options->file != NULL && options->file->settings[OPTION_SHARD].line != 0) {
-        return tool_error(tool, EXIT_USAGE, "--export " HANDOVER_NO_SHARDS);
-    }
     if (options->file == NULL || options->file->key_line == 0) {
         return tool_error(tool, EXIT_USAGE,
                           "--export needs --config with the server's file from `kvapp init`; other "
                           "clusters only need the new password");
+    }
+    if (options_given(options, OPTION_SHARD) &&
+        (machine == NULL || machine->contacts[0].count == 0)) {
+        return tool_error(tool, EXIT_FAILED,
+                          "with shards, --export needs a finished upgrade, and a machine that can "
+                          "write to the directory of its file");
     }
     recover_candidate_read(ret_server, options_string(options, OPTION_DATA_DIR));
     return ret_server->has_membership
@@ -129,7 +134,8 @@ static int prepare_export(const struct options *options, struct recover_candidat
                                                             : "this server has not joined yet");
 }
 
-static int reset(const struct options *options)
+/* `options` are those of one server. `machine` may be NULL. */
+static int reset(const struct options *options, const struct machine *machine)
 {
     if (options->argument_count > 1) {
         return tool_error(tool, EXIT_USAGE, "specify at most one user: kvapp reset-admin [NAME]");
@@ -158,16 +164,13 @@ static int reset(const struct options *options)
     (void)snprintf(request, sizeof request, "%s:%s", administrator.name, hash);
     const bool exports = options_given(options, OPTION_EXPORT);
     struct recover_candidate server;
-    int exit_status = exports ? prepare_export(options, &server) : EXIT_DONE;
+    int exit_status = exports ? prepare_export(options, machine, &server) : EXIT_DONE;
     exit_status = exit_status != EXIT_DONE ? exit_status : ask_server(options, request);
     if (exit_status != EXIT_DONE) {
         return exit_status;
     }
     if (exports) {
-        return handover_write(stdout, options->file, &server.membership, administrator.name,
-                              password)
-                   ? EXIT_DONE
-                   : tool_error(tool, EXIT_FAILED, "cannot print the export; run it again");
+        return handover_export(options, machine, &server.membership, administrator.name, password);
     }
     const char *path = options_string(options, OPTION_NEW_PASSWORD_FILE);
     if (path != NULL) {
@@ -186,30 +189,34 @@ static int reset(const struct options *options)
 
 /* Only shard 0 changes users. Data members of other shards relay the request, but witnesses cannot.
  */
-static unsigned choose_shard(const struct config_file *file)
+static unsigned choose_shard(const struct machine *machine)
 {
-    unsigned shard = config_file_next_shard(file, 0);
-    while (shard != 0 && shard < SHARDS_MAX &&
-           config_file_setting(file, shard, OPTION_WITNESS)->number != 0) {
-        shard = config_file_next_shard(file, shard + 1);
+    unsigned shard = 0;
+    while (shard < SHARDS_MAX && (!machine_selects(machine, shard) ||
+                                  (shard != 0 && machine->members[shard].placement.is_witness))) {
+        shard++;
     }
     return shard;
 }
 
 int reset_admin_main(const struct options *options)
 {
-    if (!config_file_has_sections(options->file) || options->file->has_selection) {
-        return reset(options);
+    struct machine *machine = machine_load(options);
+    if (machine == NULL) {
+        return reset(options, NULL);
     }
-    const unsigned shard = choose_shard(options->file);
+    const unsigned shard = choose_shard(machine);
+    int exit_status = EXIT_FAILED;
     if (shard == SHARDS_MAX) {
-        return tool_error(tool, EXIT_FAILED,
-                          "this machine has only witnesses; run the command on a machine with a "
-                          "data member");
+        (void)tool_error(tool, exit_status,
+                         "this machine has only witnesses, or no member; run the command on a "
+                         "machine with a data member");
+    } else {
+        struct options own;
+        machine_member_options(machine, shard, &own);
+        exit_status = reset(&own, machine);
+        options_done(&own);
     }
-    struct options own;
-    options_of_shard(options, shard, &own);
-    const int exit_status = reset(&own);
-    options_done(&own);
+    machine_free(machine);
     return exit_status;
 }

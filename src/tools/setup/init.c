@@ -260,13 +260,9 @@ static int write_ticket(struct init *init, bool is_new)
 }
 
 /* The administrator's file comes last, because tools use the directory as soon as it exists. */
-static int write_files(struct init *init, const char *password, const char *old_authorities)
+static int write_files(struct init *init, const char *password)
 {
     int err = cluster_directory_open(&init->directory);
-    if (err == 0 && old_authorities != NULL) {
-        err = certificate_directory_trust(&init->directory.signer.directory,
-                                          slice_of_string(old_authorities));
-    }
     const struct server_list servers = servers_of(init);
     const bool has_sections = init->plan != NULL && !init->restores;
     for (size_t i = 0; i < servers.count && !has_sections && err == 0; i++) {
@@ -419,7 +415,7 @@ static int create(struct init *init, const struct options *options, const char *
     add_own_options(init);
     exit_status = check_servers(init, options);
     exit_status = exit_status != EXIT_DONE ? exit_status : refuse_existing(&init->directory);
-    exit_status = exit_status != EXIT_DONE ? exit_status : write_files(init, init->password, NULL);
+    exit_status = exit_status != EXIT_DONE ? exit_status : write_files(init, init->password);
     if (exit_status == EXIT_DONE) {
         print_warnings(init);
         print_result(init);
@@ -491,9 +487,8 @@ static int prepare_restore(struct init *init, const struct options *options, con
     add_own_options(init);
     exit_status = check_servers(init, options);
     exit_status = exit_status != EXIT_DONE ? exit_status : add_withdrawals(init, has_admin);
-    exit_status = exit_status != EXIT_DONE
-                      ? exit_status
-                      : write_files(init, has_admin ? NULL : init->password, NULL);
+    exit_status = exit_status != EXIT_DONE ? exit_status
+                                           : write_files(init, has_admin ? NULL : init->password);
     if (exit_status == EXIT_DONE) {
         struct instructions instructions = instructions_of(init);
         instructions.restores = instructions.has_shards = true;
@@ -509,55 +504,11 @@ static int prepare_restore(struct init *init, const struct options *options, con
 
 /* ---- --recover ---- */
 
-static int recover_from(struct init *init, const struct options *options, const char *path,
-                        struct handover *handover)
-{
-    const char *names = options_given(options, OPTION_NAMES) ? options_string(options, OPTION_NAMES)
-                                                             : handover->names;
-    int exit_status = open_directory(init, options, path, names);
-    exit_status = exit_status != EXIT_DONE ? exit_status : refuse_existing(&init->directory);
-    if (exit_status != EXIT_DONE) {
-        return exit_status;
-    }
-    init->members = handover->members;
-    init->witnesses = handover->witnesses;
-    init->server = handover->options;
-    handover->options = (struct option_set){0};
-    option_set_put(&init->admin, OPTION_USER, handover->user);
-    add_own_options(init);
-    exit_status = write_files(init, handover->password, handover->authorities);
-    if (exit_status != EXIT_DONE) {
-        return exit_status;
-    }
-    const struct instructions instructions = instructions_of(init);
-    print_server_files(init, "of the running cluster, with a new CA,");
-    (void)printf("\nFirst give the applications %s/ca.pem, which has both CAs.\n",
-                 init->directory.certificates);
-    instructions_print_update(&instructions);
-    (void)printf("\nThen issue new client certificates, if there are any, and stop trusting the "
-                 "old CA:\n\n");
-    instructions_print_environment(&instructions);
-    (void)printf("    kvapp cert --drop-old-ca\n");
-    return EXIT_DONE;
-}
-
 static int recover(struct init *init, const struct options *options, const char *path)
 {
-    if (options_given(options, OPTION_SHARDS)) {
-        return tool_error("init", EXIT_USAGE, "--recover " HANDOVER_NO_SHARDS);
-    }
-    struct handover handover = {0};
-    const bool is_valid = options->argument_count == 0 && !options_given(options, OPTION_RESTORE) &&
-                          !isatty(STDIN_FILENO) && handover_read(stdin, &handover) &&
-                          signer_accepts_user(slice_of_string(handover.user));
-    const int exit_status =
-        is_valid ? recover_from(init, options, path, &handover)
-                 : tool_error("init", EXIT_USAGE,
-                              "--recover takes no servers, and reads the output of a server: `ssh "
-                              "db1 kvapp reset-admin --config kvapp.conf --export | kvapp init "
-                              "--recover`");
-    handover_done(&handover);
-    return exit_status;
+    int exit_status = open_directory(init, options, path, NULL);
+    exit_status = exit_status != EXIT_DONE ? exit_status : refuse_existing(&init->directory);
+    return exit_status != EXIT_DONE ? exit_status : handover_import(options, path);
 }
 
 /* ---- the subcommand ---- */
