@@ -15,7 +15,8 @@ struct move {
     struct address_list moved;
     struct address_list members; /* from the administrator's file, with the new addresses */
     struct config_file *admin;
-    struct config_file *files[MEMBERS_MAX]; /* one for each member */
+    struct option_set options[MEMBERS_MAX]; /* one for each member */
+    bool has_options;                       /* The directory has a file to take them from. */
 };
 
 /* ---- checks, which change no file ---- */
@@ -74,8 +75,8 @@ static int read_members(struct move *move)
     const struct config_setting *list = &move->admin->settings[OPTION_CLUSTER];
     if (list->line != 0 && address_list_count_shards((const char *)list->text.data) > 1) {
         return tool_error("init", EXIT_FAILED,
-                          "--move does not work with shards. Replace one member at a time with "
-                          "`kvapp client --shard N member replace`, or move a backup with `kvapp "
+                          "--move does not work with shards. Move one member at a time with "
+                          "`kvapp client shard move`, or move a backup with `kvapp "
                           "init --restore`");
     }
     if (list->line == 0 || strchr((const char *)list->text.data, '=') == NULL ||
@@ -142,29 +143,44 @@ static int set_addresses(struct move *move)
                : tool_error("init", EXIT_USAGE, "%s", error);
 }
 
-static int read_server(struct move *move, size_t place)
+/* A member gets the options of its own file, or else those of the newest one. */
+static int read_options(struct move *move, size_t place)
 {
     const struct listed_member *member = &move->members.at[place];
+    struct option_set *options = &move->options[place];
     char path[CLUSTER_FILE_SIZE];
     char error[OPTIONS_ERROR_SIZE];
-    const uint64_t id =
-        cluster_directory_server_path(&move->directory, member->id, path) ? member->id : 0;
-    if (id == 0) {
-        (void)cluster_directory_server_path(&move->directory, member->id, path);
-        return tool_error("init", EXIT_FAILED,
-                          "%s is missing, so nothing was changed. Copy it from that server", path);
+    const bool is_own = cluster_directory_server_path(&move->directory, member->id, path);
+    bool exists = is_own;
+    for (uint64_t number = 0;
+         !is_own && (number = cluster_directory_next_server(&move->directory, number)) != 0;) {
+        exists = cluster_directory_server_path(&move->directory, number, path);
     }
-    (void)cluster_directory_server_path(&move->directory, id, path);
-    if (config_file_read_first(path, error, sizeof error, &move->files[place]) > 0) {
-        return tool_error("init", EXIT_FAILED, "%s", error);
+    struct config_file *file = NULL;
+    int exit_status = EXIT_DONE;
+    if (exists && config_file_read_first(path, error, sizeof error, &file) > 0) {
+        exit_status = tool_error("init", EXIT_FAILED, "%s", error);
+    } else if (exists && file->settings[OPTION_REPLACE_LOST].number != 0) {
+        exit_status = tool_error("init", EXIT_FAILED,
+                                 "the id in %s may be outdated because of --replace-lost, so "
+                                 "nothing was changed. Take a backup, and move it with `kvapp init "
+                                 "--restore`",
+                                 path);
+    } else if (exists) {
+        option_set_inherit(options, file);
+        option_set_put(options, OPTION_WITNESS,
+                       is_own && file->settings[OPTION_WITNESS].number != 0 ? "yes" : NULL);
+        if (move->directory.model.size == 0) {
+            config_copy_blocks(buf_slice(&file->text), &move->directory.model);
+        }
+    } else {
+        option_set_put(options, OPTION_DATA_DIR, CONFIG_AUTO_DATA_DIR);
+        option_set_put(options, OPTION_CLIENT_PORT_OFFSET,
+                       (const char *)move->admin->settings[OPTION_CLIENT_PORT_OFFSET].text.data);
     }
-    if (id != member->id || move->files[place]->settings[OPTION_REPLACE_LOST].number != 0) {
-        return tool_error("init", EXIT_FAILED,
-                          "the id in %s may be outdated because of --replace-lost, so nothing was "
-                          "changed. Take a backup, and move it with `kvapp init --restore`",
-                          path);
-    }
-    return EXIT_DONE;
+    config_file_free(file);
+    move->has_options = exists;
+    return exit_status;
 }
 
 /* ---- the change ---- */
@@ -179,14 +195,15 @@ static int write_files(struct move *move)
                                           .value = slice_of(list.data, list.size - 1)};
     int err = cluster_directory_open(&move->directory);
     for (size_t i = 0; i < move->members.count && err == 0; i++) {
-        const struct config_change changes[] = {
-            {.option = &option_table[OPTION_BIND],
-             .value = slice_of_string(move->members.at[i].address)},
-            {.option = &option_table[OPTION_JOIN], .removes = true},
-            cluster,
-        };
-        err = cluster_directory_edit(&move->directory, move->files[i]->path, changes,
-                                     sizeof changes / sizeof changes[0]);
+        const struct listed_member *member = &move->members.at[i];
+        struct option_set *options = &move->options[i];
+        option_set_put_member(options, member);
+        option_set_put(options, OPTION_CLUSTER, (const char *)list.data);
+        /* Either line marks a machine's file, but release 0.8 knows only the first. */
+        if (options->at[OPTION_INITIAL_ADMIN] == NULL) {
+            option_set_put(options, OPTION_MACHINE, member->address);
+        }
+        err = cluster_directory_write_machine(&move->directory, member, options, slice_of(NULL, 0));
     }
     if (err == 0) {
         err = config_save(move->admin->path, &cluster, 1, errors->error, sizeof errors->error);
@@ -197,35 +214,40 @@ static int write_files(struct move *move)
                : tool_error("init", EXIT_FAILED, "%s", cluster_directory_error(&move->directory));
 }
 
-static void warn_of_listen(const struct move *move)
+static void warn_of_options(const struct move *move)
 {
+    if (!move->has_options) {
+        (void)fputs("kvapp init: the directory had no server's file, so the new files have the "
+                    "default options; add the others, especially tls-clients and audit\n",
+                    stderr);
+    }
     for (size_t i = 0; i < move->members.count; i++) {
-        const struct config_setting *listen = &move->files[i]->settings[OPTION_LISTEN];
-        if (listen->line != 0 && address_list_find(&move->moved, move->members.at[i].id) != NULL) {
-            (void)fprintf(stderr, "kvapp init: %s still has `listen = %s`; check that it fits %s\n",
-                          move->files[i]->path, (const char *)listen->text.data,
-                          move->members.at[i].address);
+        const struct listed_member *member = &move->members.at[i];
+        const char *listen = move->options[i].at[OPTION_LISTEN];
+        if (listen != NULL && address_list_find(&move->moved, member->id) != NULL) {
+            (void)fprintf(stderr,
+                          "kvapp init: server-%" PRIu64
+                          ".conf still has `listen = %s`; check that it fits %s\n",
+                          member->id, listen, member->address);
         }
     }
 }
 
 static void print_result(const struct move *move)
 {
-    const struct config_file *first = move->files[0];
+    const char *data_dir = move->options[0].at[OPTION_DATA_DIR];
     const struct instructions instructions = {
         .out = stdout,
         .directory = &move->directory,
         .servers = server_list_of(&move->members),
         .share_machines = instructions_find_shared_machine(move->members.at, move->members.count),
-        .data_dir = first->has_auto_data_dir
-                        ? CONFIG_AUTO_DATA_DIR
-                        : (const char *)first->settings[OPTION_DATA_DIR].text.data,
+        .data_dir = data_dir != NULL ? data_dir : "",
     };
     (void)printf(
-        "Updated the addresses and certificates in %s.\n\n"
-        "Stop all servers, including those that keep their addresses. Each needs its new\n"
-        "file, its existing data directory, and any options that were set only in its old\n"
-        "file. Without their data, the servers would create an empty cluster.\n",
+        "Created new files for all servers in %s.\n\n"
+        "Stop all servers, including those that keep their addresses, and rename their old\n"
+        "files. Each needs its new file, its existing data directory, and any options that\n"
+        "were set only in its old file.\n",
         move->directory.path);
     instructions_print_start(&instructions);
     (void)printf("\nOnce all servers are ready, direct clients to the new addresses:\n\n");
@@ -247,15 +269,15 @@ int move_main(const struct options *options, const char *path)
     exit_status = exit_status != EXIT_DONE ? exit_status : read_members(&move);
     exit_status = exit_status != EXIT_DONE ? exit_status : set_addresses(&move);
     for (size_t i = 0; i < move.members.count && exit_status == EXIT_DONE; i++) {
-        exit_status = read_server(&move, i);
+        exit_status = read_options(&move, i);
     }
     exit_status = exit_status != EXIT_DONE ? exit_status : write_files(&move);
     if (exit_status == EXIT_DONE) {
-        warn_of_listen(&move);
+        warn_of_options(&move);
         print_result(&move);
     }
     for (size_t i = 0; i < MEMBERS_MAX; i++) {
-        config_file_free(move.files[i]);
+        option_set_done(&move.options[i]);
     }
     config_file_free(move.admin);
     cluster_directory_done(&move.directory);

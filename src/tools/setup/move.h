@@ -1,9 +1,10 @@
 /*
- * `kvapp init --move ID=HOST...`: gives servers new addresses in the files of their cluster
- * (cluster_directory.h), for a move that leaves no quorum to run `member move`.
+ * `kvapp init --move ID=HOST...`: issues files with new addresses (cluster_directory.h), for a move
+ * that leaves no quorum to run `member move`.
  *
  * Until that command can run, the membership has the old addresses. Meanwhile the servers find and
- * accept each other through their `cluster` lines, so every member's file changes.
+ * accept each other through their `cluster` lines, so every member gets a file that names it. Its
+ * role comes from the state in its data directory (tools/machine/state.c).
  */
 #ifndef TOOLS_SETUP_MOVE_H
 #define TOOLS_SETUP_MOVE_H
