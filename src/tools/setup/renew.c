@@ -1,6 +1,8 @@
 #include "tools/setup/renew.h"
 
 #include "base/escape.h"
+#include "base/feature_level.h"
+#include "base/fixed_text.h"
 #include "config/program/clock.h"
 #include "tools/cert/pem_keys.h"
 #include "tools/common/cli.h"
@@ -116,12 +118,14 @@ struct renewal {
     struct kvapp_client *client;
     struct buf authorities; /* those of ca.pem */
     struct buf description;
-    size_t change_count; /* in the cluster */
+    size_t change_count;              /* in the cluster */
+    bool has_machines;                /* The cluster describes some. */
+    char silence[OPTIONS_ERROR_SIZE]; /* why it has not replied, or "" */
     size_t error_count;
     bool has_new_admin;
 };
 
-/* Updates the certificates in the administrator's file. Returns false after printing an error. */
+/* Updates the certificates in a file. Returns false after printing an error. */
 static bool refresh(struct renewal *renewal, const char *path)
 {
     char error[OPTIONS_ERROR_SIZE];
@@ -133,13 +137,13 @@ static bool refresh(struct renewal *renewal, const char *path)
         cluster_directory_refresh(&renewal->directory, file, &has_changed) != 0) {
         failure = cluster_directory_error(&renewal->directory);
     }
+    renewal->has_new_admin |= has_changed && file->is_for_client;
     config_file_free(file);
     if (failure != NULL) {
         (void)fflush(stdout);
         (void)tool_error("cert", EXIT_FAILED, "not updated: %s", failure);
         renewal->error_count++;
     } else if (has_changed) {
-        renewal->has_new_admin = true;
         (void)printf("%-34s  updated\n", path);
     }
     return failure == NULL;
@@ -271,23 +275,76 @@ static void update_cluster(struct renewal *renewal, const char *admin_path, enum
     }
     const bool has_client = cli_connection_init(&connection, &options) &&
                             kvapp_client_new(&connection.options, &renewal->client) == 0;
-    if (has_client && machines_read(renewal->client, &renewal->description) == 0) {
+    struct kvapp_levels levels;
+    struct machine_record record;
+    const bool has_replied = has_client && kvapp_upgrade(renewal->client, false, &levels) == 0 &&
+                             (levels.used < LEVEL_MACHINES ||
+                              machines_read(renewal->client, &renewal->description) == 0);
+    struct reader items = reader_of(buf_slice(&renewal->description));
+    renewal->has_machines = has_replied && description_next_machine(&items, &record);
+    if (renewal->has_machines) {
         send_authorities(renewal);
         if (step == STEP_ALL) {
             send_certificates(renewal);
         }
-    } else if (step == STEP_ALL) {
-        (void)fflush(stdout);
-        renewal->error_count +=
-            tool_error("cert", EXIT_FAILED,
-                       "the machines get their certificates through the cluster, which needs a "
-                       "leader and a finished upgrade: %s",
-                       has_client ? kvapp_client_error(renewal->client) : connection.reason) != 0;
+    } else if (!has_replied && step == STEP_ALL) {
+        (void)snprintf(renewal->silence, sizeof renewal->silence, "%s",
+                       has_client ? kvapp_client_error(renewal->client) : connection.reason);
     }
     if (has_client) {
         kvapp_client_free(renewal->client);
     }
     options_done(&options);
+}
+
+/* Returns whether the file's certificate is due, or its CAs are not those of ca.pem. */
+static bool is_outdated(struct renewal *renewal, const struct config_file *file)
+{
+    struct buf blocks = {0};
+    struct buf authorities = {0};
+    struct buf renewed = {0};
+    char host[ADDRESS_SIZE_MAX];
+    config_copy_blocks(buf_slice(&file->text), &blocks);
+    pem_put_certificates(buf_slice(&blocks), PEM_AUTHORITIES, &authorities);
+    address_host((const char *)cluster_file_address(file).data, host);
+    X509 *old = pem_find_signed(buf_slice(&blocks), buf_slice(&authorities));
+    const bool is_due =
+        old != NULL &&
+        (!slice_equal(buf_slice(&authorities), buf_slice(&renewal->authorities)) ||
+         signer_renew_machine(&renewal->directory.signer, host, old, &renewed) != 0 ||
+         renewed.size > 0);
+    X509_free(old);
+    buf_done(&blocks);
+    buf_done(&authorities);
+    buf_done(&renewed);
+    return is_due;
+}
+
+/* Servers without an agent get new keys in their files. So do those of a cluster that is down,
+ * because expired certificates may be the cause. Returns their number. */
+static size_t renew_files(struct renewal *renewal)
+{
+    struct instructions files = {.out = stdout, .directory = &renewal->directory};
+    struct listed_member server = {0};
+    while ((server.id = cluster_directory_next_server(files.directory, server.id)) != 0) {
+        char path[CLUSTER_FILE_SIZE];
+        char error[OPTIONS_ERROR_SIZE];
+        struct config_file *file = NULL;
+        (void)cluster_directory_server_path(files.directory, server.id, path);
+        if (config_file_read_first(path, error, sizeof error, &file) > 0) {
+            renewal->error_count += tool_error("cert", EXIT_FAILED, "not updated: %s", error) != 0;
+        } else if (cluster_file_address(file).size > 0 && is_outdated(renewal, file) &&
+                   refresh(renewal, path)) {
+            text_copy(server.address, sizeof server.address, cluster_file_address(file));
+            server_list_add(&files.servers, &server);
+        }
+        config_file_free(file);
+    }
+    files.share_machines = instructions_find_shared_machine(files.servers.at, files.servers.count);
+    if (files.servers.count > 0) {
+        instructions_print_update(&files);
+    }
+    return files.servers.count;
 }
 
 /* Every machine's recorded certificate is from the new CA by now. */
@@ -333,8 +390,18 @@ static int renew_cluster(struct renewal *renewal, const struct options *options,
     if (renewal->error_count == 0 && refresh(renewal, admin_path)) {
         update_cluster(renewal, admin_path, STEP_ALL);
     }
-    if (renewal->error_count == 0 && options_given(options, OPTION_DROP_OLD_CA)) {
+    const bool drops = options_given(options, OPTION_DROP_OLD_CA);
+    if (renewal->error_count == 0 && renewal->silence[0] == '\0' && drops) {
         drop_in_cluster(renewal, options, admin_path);
+    }
+    const size_t file_count =
+        renewal->error_count > 0 || renewal->has_machines ? 0 : renew_files(renewal);
+    renewal->change_count += file_count;
+    if (renewal->silence[0] != '\0') {
+        (void)fflush(stdout);
+        (void)tool_error("cert", EXIT_FAILED, "the machines' certificates cannot be checked: %s",
+                         renewal->silence);
+        renewal->error_count += file_count == 0 || drops;
     }
     if (renewed.count > 0 || renewal->has_new_admin) {
         (void)printf("\nAlso update the copies of %s and of renewed client certificates, if there "
