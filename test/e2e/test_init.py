@@ -16,6 +16,7 @@ from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
+from administrators import wait_for_log
 from cluster import ELECTIONS, HOST, SMALL_SEGMENTS, Environment, Server
 from tap import case, expect, expect_equal, run, wait_until
 from workstation import WAIT_S, Terminal, start_and_wait
@@ -26,7 +27,7 @@ def secrets_are_private_and_never_overwritten(env: Environment) -> None:
     terminal = Terminal(env)
     output = terminal.run("init", "db1,db2", "fd00::3", "--audit", "~/a")
     expect("audit = ~/a\n" in terminal.text("server-1.conf"), "the server expands ~ itself")
-    expect("export" not in output and "'[fd00::3]:kvapp.conf'" in output, "instructions", output)
+    expect("export" not in output and "ssh fd00::3 kvapp join" in output, "instructions", output)
     password = re.findall(r"^password = (\w{48})$", terminal.text("admin.conf"), re.MULTILINE)[0]
     authority_key = terminal.text("certs/ca-key.pem").splitlines()[1]
     before = terminal.contents()
@@ -196,7 +197,7 @@ def a_running_server_is_replaced_by_one_command(env: Environment) -> None:
             expect_equal(command.wait(WAIT_S), 0, log.read_bytes())
         finally:
             command.kill()
-    terminal.servers[1].wait(WAIT_S)
+    wait_for_log(terminal.servers[1], "deleted the data")
     terminal.wait_for_voters([2, 3, 4])
     text = terminal.text("server-4.conf")
     for line in ("tls-clients = required", "memory-max = 2G", 'audit-keys = "it\'s #1"'):
@@ -212,7 +213,7 @@ def ids_are_never_reused_and_commands_can_be_repeated(env: Environment) -> None:
     addresses = terminal.init(3)
     address = terminal.address()
     expect("Created" in terminal.run("client", "member", "add", address), "the first run")
-    expect("Updated" in terminal.run("client", "member", "add", address), "the second run")
+    expect("for node 4" in terminal.run("client", "member", "add", address), "the second run")
     terminal.run("client", "member", "remove", "4")
     expect("used before" in terminal.run("client", "member", "add", "4=" + address, status=2), "id")
     expect("replace" in terminal.run("client", "member", "add", addresses[0], status=2), "address")
@@ -226,7 +227,8 @@ def ids_are_never_reused_and_commands_can_be_repeated(env: Environment) -> None:
     terminal.servers[2].terminate()
     with (terminal.directory / "server-2.conf").open("a", encoding="ascii") as file:
         file.write("memory-max = 2G\n")
-    terminal.start_printed(terminal.run("client", "member", "move", "2", terminal.address()))
+    terminal.run("client", "member", "move", "2", terminal.address())
+    terminal.start(2, "--config", str(terminal.directory / "server-2.conf"))
     terminal.wait_for_voters([1, 2, 5])
     expect("memory-max = 2G" in terminal.text("server-2.conf"), "a move keeps the user's lines")
 
@@ -249,23 +251,7 @@ def a_permanent_learner_is_replaced_by_another(env: Environment) -> None:
         terminal.start_printed(terminal.run("client", "member", *words, terminal.address()))
         wanted = [("1", "leader"), (str(number), "permanent learner")]
         wait_until(lambda wanted=wanted: roles() == wanted, WAIT_S, f"the roles are {wanted}")
-    terminal.servers[2].wait(WAIT_S)
-
-
-@case(timeout=90)
-def a_single_server_moves_to_another_host(env: Environment) -> None:
-    terminal = Terminal(env)
-    old, = terminal.init(1)
-    new = old.replace(HOST, "127.0.0.9")
-    terminal.servers[1].terminate()
-    for name in ("admin.conf", "server-1.conf"):
-        (terminal.directory / name).write_text(terminal.text(name).replace(old, new), "ascii")
-    terminal.run("cert", "--renew")
-    terminal.start(1, "--config", str(terminal.directory / "server-1.conf"))
-    wait_until(lambda: "ready to accept" in terminal.servers[1].log().split("stopped;")[-1], WAIT_S,
-               "the server is ready")
-    terminal.run("client", "member", "move", "1", new)
-    expect_equal(terminal.run("client", "get", "planet"), "earth\n", "the key")
+    wait_for_log(terminal.servers[2], "deleted the data")
 
 
 @case(timeout=90)

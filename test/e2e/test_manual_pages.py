@@ -113,9 +113,7 @@ def a_cluster_is_split_onto_new_machines(env: Environment) -> None:
     with site_of(env) as site:
         site.paste("for key in a b; do kvapp client put $key old; done")  # one for each shard
         site.paste("kvapp client config set check-slots enforce")
-        output = site.paste(f"{split} --yes --no-wait")
-        for command in re.findall(r"(?m)^    (scp .*|kvapp server .*)", output):
-            site.paste(command)
+        site.join(site.paste(f"{split} --yes --no-wait"))
         site.paste("kvapp client shard split")
         site.servers["db4"].kill()
         expect_equal(site.paste("for key in a b; do kvapp client getset $key new; done"),
@@ -128,15 +126,14 @@ def a_read_replica_is_added_and_a_member_removed(env: Environment) -> None:
         site.paste("kvapp client put planet earth")
         for output in (paste_section(site, "SCALING.md", "Read replicas"),
                        site.paste("kvapp client member add db5 --learner")):
-            for command in re.findall(r"(?m)^    (scp .*|kvapp server .*)", output):
-                site.paste(command)
+            site.join(output)
         read = f"redis-cli -h db4 -p 9080 --tls --cacert ca.pem --user app --pass {site.url()[1]} "
         site.paste(COPY_CA)
         wait_until(lambda: site.attempt(read + "get planet")[1].endswith("earth\n"), WAIT_S,
                    "the replica serves reads")
         wait_until(lambda: "ready to accept" in site.servers["db5"].log(), WAIT_S, "db5 has joined")
         paste_section(site, "MEMBERSHIP.md", "Removing a server")
-        site.servers["db5"].wait(WAIT_S)
+        wait_until(lambda: "deleted the data" in site.servers["db5"].log(), WAIT_S, "db5 has left")
         paste_section(site, "MEMBERSHIP.md", "Changing the leader")
         expect_equal([(member["id"], member["voter"]) for member in site.members()],
                      [(1, True), (2, True), (3, True), (4, False)], "the members")
