@@ -18,13 +18,15 @@ from typing import Any, NamedTuple
 
 from applications import BATCH_BYTES, Application, Bitmaps, Documents, Sessions
 from clients import Client, Http, Request, error_of
-from deployment import GONE, PORT, Deployment, Member, host_of
+from deployment import GONE, Deployment
+from machine import PORT, Machine, Member
 from namespaces import slow_link_to
-from recovery import add_memory_if_outgrown, await_recovery
+from recovery import add_memory_if_outgrown, await_recovery, learn_node_id
 from resp import encode
 from small_disk import fill, frozen, hidden, make_room
-from splits import await_end_of_split, begin_split, cancel_split, retire_newcomers
+from splits import await_end_of_split, begin_split, cancel_split, dismiss, move_member
 from timeline import Span
+from trust import install_key, renew, revoke, rotate
 
 ROLES = ("leader", "follower", "third")  # The third server is the witness, if there is one.
 DURATIONS_S = (1, 4, 10, 10)
@@ -36,15 +38,15 @@ class Stage:
     def __init__(self, site: Deployment, applications: dict[str, Any],
                  watch: Callable[[Member], None]) -> None:
         self.site, self.applications, self.watch = site, applications, watch
-        self.locks = [threading.Lock() for _ in site.members]  # by position in site.members
+        self.locks = [threading.Lock() for _ in site.active]  # by position in site.active
 
     def positions(self, shard: int) -> dict[str, int]:
-        """The position of the member that has each role in a shard now."""
+        """The position of the machine that has each role in a shard now."""
         leader = self.site.timeline.leader(shard)
-        ids = [member.id for member in self.site.members]
-        ranked = sorted(self.site.servers_of(shard),
-                        key=lambda server: (not server.has_data, server.id != leader))
-        return {role: ids.index(server.id) for role, server in zip(ROLES, ranked)}
+        ranked = sorted((one for one in self.site.members_of(shard)
+                         if one.machine in self.site.active),
+                        key=lambda member: (not member.has_data, member.id != leader))
+        return {role: self.site.active.index(member.machine) for role, member in zip(ROLES, ranked)}
 
 
 class Context(NamedTuple):
@@ -53,18 +55,22 @@ class Context(NamedTuple):
     site: Deployment
     chance: random.Random
     name: str
-    position: int  # of the member that it concerns
+    position: int  # of the machine that it concerns
     shard: int
     duration_s: int
 
     @property
-    def member(self) -> Member:
-        return self.site.members[self.position]
+    def machine(self) -> Machine:
+        return self.site.active[self.position]
 
     def application(self, name: str) -> Any:
         """An instance in the action's shard, unless a split has left it none."""
         return min(self.stage.applications[name],
                    key=lambda one: one.client.member.shard != self.shard)
+
+    def watch(self, members: list[Member]) -> None:
+        for member in members:
+            self.stage.watch(member)
 
     def span(self, **traits: bool) -> contextlib.AbstractContextManager[Span]:
         return self.site.timeline.span(self.name, **traits)
@@ -72,14 +78,14 @@ class Context(NamedTuple):
     @contextlib.contextmanager
     def client(self, application: Application | None = None) -> Iterator[Client]:
         """
-        Connects to the action's member, if that has the data. The client can use the keys of
+        Connects to the action's machine, if that has the data. The client can use the keys of
         `application`.
         """
         name = f"{self.chance.getrandbits(32):x}"
         shard = application.client.member.shard if application else self.shard
         tag = application.tag if application else self.site.draw_tag(shard, self.chance)
         servers = self.site.data_members(shard)
-        server = next((one for one in servers if one.id == self.member.id),
+        server = next((one for one in servers if one.id == self.machine.id),
                       self.chance.choice(servers))
         with Client(self.site, server, name, tag) as client:
             yield client
@@ -88,45 +94,46 @@ class Context(NamedTuple):
     def trouble(self, of_all: bool = False, is_exclusive: bool = False,
                 **traits: bool) -> Iterator[None]:
         """
-        Impairs the action's member, or all members, until they have recovered. A member has one
-        trouble at a time, and an exclusive trouble waits until no member has another.
+        Impairs the action's machine, or all machines, until they have recovered. A machine has one
+        trouble at a time, and an exclusive trouble waits until no machine has another.
         """
-        everyone = range(len(self.site.members))
+        everyone = range(len(self.site.active))
         positions = everyone if of_all else [self.position]
         with contextlib.ExitStack() as stack:
             for position in everyone if is_exclusive else positions:
                 stack.enter_context(self.stage.locks[position])
             self.site.pause(0)
-            troubled = frozenset(self.site.members[position].id for position in positions)
-            name = self.name if of_all else f"{self.name} of {self.site.name_of(self.member)}"
+            troubled = frozenset(self.site.active[position].id for position in positions)
+            name = self.name if of_all else f"{self.name} of {self.machine}"
             stack.enter_context(self.site.timeline.span(name, troubled, **traits))
             self.site.impaired.update(troubled)
             yield
             self.site.impaired.difference_update(troubled)
             for position in positions:
-                await_voters(self.site, self.site.members[position])
+                await_voters(self.site, self.site.active[position])
 
 
-def await_voters(site: Deployment, machine: Member) -> None:
+def await_voters(site: Deployment, machine: Machine) -> None:
     def why_not_voter(member: Member) -> str:
         with Http(site, member, member.http_address) as client:
             status, text = client.request("/health/voter")
         if status == 200:
             return ""
         if "is not a voter yet" in text:
-            add_memory_if_outgrown(site, machine)
-        return f"{site.name_of(member)} has not caught up: {text.strip()}"
+            add_memory_if_outgrown(site, member)
+        return f"{member.address} has not caught up: {text.strip()}"
 
-    for server in machine.servers.values():
-        await_recovery(site, functools.partial(why_not_voter, server))
+    for one in machine.members.values():
+        if one.shard in site.timeline.shard_numbers:
+            await_recovery(site, functools.partial(why_not_voter, one))
 
 
-def stop(site: Deployment, member: Member) -> None:
-    member.expected_end = True
-    member.ask_to_end()
-    await_recovery(site, lambda: f"{site.name_of(member)} ignores SIGTERM" * member.running)
-    if member.process.returncode != 0:
-        site.timeline.violate(1, f"{site.name_of(member)} {member.cause_of_exit()}")
+def stop(site: Deployment, machine: Machine) -> None:
+    machine.expected_end = True
+    machine.ask_to_end()
+    await_recovery(site, lambda: f"{machine} ignores SIGTERM" * machine.running)
+    if machine.process.returncode != 0:
+        site.timeline.violate(1, f"{machine} {machine.cause_of_exit()}")
 
 
 # ---- procedures ----
@@ -152,42 +159,49 @@ def leader_transfer(context: Context) -> None:
         site, shard = context.site, context.shard
         others = [one for one in site.data_members(shard) if one.id != site.timeline.leader(shard)]
         site.run("client", *site.shard_option(shard), "leader", "transfer",
-                 context.chance.choice(others).id)
+                 context.chance.choice(others).node_id)
 
 
 def restart(context: Context) -> None:
     with context.trouble():
-        stop(context.site, context.member)
-        context.site.start(context.member)
+        stop(context.site, context.machine)
+        context.site.start(context.machine)
 
 
-def replace_machine(context: Context) -> Member:
-    """Replaces the action's member, which has just been killed."""
-    site, old, number = context.site, context.member, next(context.site.numbers)
+def replace_machine(context: Context) -> list[Member]:
+    """Replaces the action's machine, which has just been killed. Returns the new members."""
+    site, old = context.site, context.machine
+    if not old.members:
+        site.start(old)
+        return []
+    new = site.new_machine()
+    new.set_memory(old.memory_mib)
     site.pause(3)  # until the leader considers it dead
 
-    def why_not_replaced(shard: int) -> str:
+    def why_not_replaced(lost: Member, successor: Member) -> str:
         with site.editing:
-            done = site.run("client", *site.shard_option(shard), "member", "replace", old.id,
-                            f"{host_of(number)}:{PORT + shard}")
-            file = site.file_of(number)
-            is_done = file and (shard == 0 or f"[shard {shard}]" in file.read_text())
+            done = site.run("client", *site.shard_option(lost.shard), "member", "replace",
+                            lost.node_id, successor.address)
+        is_done = site.file_of(new) and any(one["address"] == successor.address
+                                            for one in site.listed_members(lost.shard))
         return "" if is_done else f"member replace fails: {done.stderr.decode().strip()}"
 
-    for shard in old.servers:
-        await_recovery(site, functools.partial(why_not_replaced, shard))
-    new = site.install(number, old.has_data)
+    for shard, member in old.members.items():
+        added = new.add_member(shard, member.has_data)
+        await_recovery(site, functools.partial(why_not_replaced, member, added))
+        learn_node_id(site, added)
+    site.join(new)
     site.start(new)
-    site.members[context.position] = new
-    return new
+    site.active[context.position] = new
+    return list(new.members.values())
 
 
 def replacement(context: Context) -> None:
     """A machine is lost with its disk. No cluster survives that during another failure."""
     with context.trouble(is_exclusive=True):
-        context.member.kill()
-        new = replace_machine(context)
-    context.stage.watch(new)
+        context.machine.kill()
+        members = replace_machine(context)
+    context.watch(members)
 
 
 def undo(context: Context) -> None:
@@ -197,71 +211,135 @@ def undo(context: Context) -> None:
         keys = [f"{prefix}{number}{client.tag}" for number in range(200)]
         client.send("transaction", *(["SET", key, "paid"] for key in keys))
         client.ask("DEL", *keys)
-        context.site.run("undo", client.member.data, "--command", "del", "--pattern", prefix + "*",
-                         "--yes", *context.site.shard_option(client.member.shard))
+        context.site.run("undo", client.member.directory, "--command", "del", "--pattern",
+                         prefix + "*", "--yes", *context.site.shard_option(client.member.shard))
 
 
-def split(context: Context) -> None:
-    """Moves half of a shard's slots to three new machines, unless the operator cancels in time."""
+def split_onto(context: Context, known: list[Machine]) -> None:
+    """Moves half of a shard's slots to three machines, unless the operator cancels in time."""
     site, chance = context.site, context.chance
     child = len(site.timeline.shard_numbers)
     cancels, restarts = chance.random() < 0.3, chance.random() < 0.3
+    new = [site.new_machine() for _ in range(3 - len(known))]
     with site.timeline.span(f"split of shard {context.shard}"):
-        machines = begin_split(site, context.shard, child)
+        members = begin_split(site, context.shard, child, chance.sample(known + new, 3))
         # A split that lacks a server waits, so it can always be cancelled.
-        for machine in machines[:chance.choice((2, 3)) if cancels else 3]:
+        started = new[1:] if cancels and chance.random() < 0.5 else new
+        for machine in started:
             site.start(machine)
             site.newcomers.append(machine)
         site.pause(chance.uniform(0, 2))
         if restarts:
-            machine = chance.choice(site.newcomers)
-            machine.kill()
-            site.start(machine)
-        if cancels and cancel_split(site, child):
+            machine = chance.choice(known or started)
+            with site.timeline.span(f"kill of {machine}", frozenset([machine.id] * bool(known))):
+                machine.kill()
+                site.start(machine)
+                await_voters(site, machine)
+        if cancels and cancel_split(site, child, members):
             await_end_of_split(site, child)
-            retire_newcomers(site)
+            for member in members:
+                dismiss(site, member)
             return
-        for machine in machines:
-            machine.expected_end = False  # in case that a cancellation came too late
         site.learn_shards(await_end_of_split(site, child + 1))
-        for machine in machines:
-            context.stage.watch(machine)
-        with site.editing:
-            site.run("client", "shard", "split")  # adds the new shard to admin.conf
+        for member in members:
+            learn_node_id(site, member)
+        context.watch(members)
+
+
+def split(context: Context) -> None:
+    """The step's other actions hit only the old machines."""
+    with context.site.reshaping:
+        split_onto(context, [])
+
+
+def split_onto_known(context: Context) -> None:
+    """One to three of the machines are enrolled already, and get more memory just before."""
+    with context.site.reshaping, contextlib.ExitStack() as stack:
+        for lock in context.stage.locks:
+            stack.enter_context(lock)
+        split_onto(context, context.chance.sample(context.site.active,
+                                                  context.chance.randint(1, 3)))
+
+
+def move(context: Context) -> None:
+    """Moves a member to a new or a known machine. Its old machine may be down meanwhile."""
+    site, chance, shard = context.site, context.chance, context.shard
+    is_down, prefers_known = chance.random() < 0.3, chance.random() < 0.7
+    with site.reshaping, context.trouble(is_exclusive=is_down or prefers_known):
+        source = context.machine
+        known = [one for one in site.in_use if shard not in one.members and prefers_known]
+        if is_down:
+            source.kill()
+        old = source.members[shard]
+        new = move_member(site, old, chance.choice(known) if known else site.new_machine())
+        if is_down:
+            site.start(source)
+        dismiss(site, old)
+        await_voters(site, new.machine)
+    context.watch([new])
+
+
+def renewal(context: Context) -> None:
+    with context.site.certifying, context.span():
+        renew(context.site, f"n{context.chance.getrandbits(32):x}.example")
+
+
+def rotation(context: Context) -> None:
+    """Replaces the CA. The operator does not wait for machines that are down."""
+    with context.site.certifying, context.span():
+        rotate(context.site)
+
+
+def revocation(context: Context) -> None:
+    """A machine's file has leaked. The machine gets a new key, or is replaced."""
+    site, members = context.site, []
+    with site.certifying, context.trouble(is_exclusive=True):
+        machine = context.machine
+        if not machine.members:
+            return
+        file = revoke(site, machine)
+        site.pause(context.duration_s)
+        if context.chance.random() < 0.7:
+            install_key(site, machine, file)
+        else:
+            machine.kill()
+            members = replace_machine(context)
+    context.watch(members)
 
 
 # ---- accidents ----
 
 def kill(context: Context) -> None:
     with context.trouble():
-        context.member.kill()
+        context.machine.kill()
         context.site.pause(context.duration_s)
-        context.site.start(context.member)
+        context.site.start(context.machine)
 
 
 def process_crash(context: Context) -> None:
     """One server of a machine is killed. The service restarts it, and the others continue."""
     with context.trouble():
-        context.site.starter.submit(context.member.servers[context.shard].kill).result()
+        if member := context.machine.members.get(context.shard):
+            context.site.starter.submit(member.kill).result()
 
 
 def hang(context: Context) -> None:
     with context.trouble():
-        context.member.pause()
+        context.machine.pause()
         context.site.pause(context.duration_s)
-        context.member.resume()
+        context.machine.resume()
 
 
 def full_disk(context: Context) -> None:
     with context.trouble():
         for _ in range(2 * context.duration_s):  # The other program also takes what is freed.
-            fill(context.member)
+            fill(context.machine)
             context.site.pause(0.5)
-        make_room(context.member)
+        make_room(context.machine)
 
 
 def stalled_disk(context: Context) -> None:
-    with context.trouble(), frozen(context.member):
+    with context.trouble(), frozen(context.machine):
         context.site.pause(context.duration_s)
 
 
@@ -269,16 +347,16 @@ def slow_link(context: Context) -> None:
     """The link to a follower in another site is congested."""
     context = context._replace(position=context.stage.positions(context.shard)["follower"])
     with context.trouble(is_slow_link=True), slow_link_to(
-            context.member.host, PORT + context.shard, context.chance.choice((5, 10))):
+            context.machine.host, PORT + context.shard, context.chance.choice((5, 10))):
         context.site.pause(5 + context.duration_s)
 
 
 def power_failure(context: Context) -> None:
     with context.trouble(of_all=True):
-        for member in context.site.members:
-            member.kill()
-        for member in context.site.members:
-            context.site.start(member)
+        for machine in context.site.active:
+            machine.kill()
+        for machine in context.site.active:
+            context.site.start(machine)
 
 
 def old_copy(context: Context) -> None:
@@ -288,15 +366,15 @@ def old_copy(context: Context) -> None:
     """
     site = context.site
     with context.trouble(is_exclusive=True):
-        member = context.member
-        data = Path(member.data)
+        machine = context.machine
+        data = Path(machine.data)
         copy = Path(site.env.folder, f"{context.chance.getrandbits(32):x}.copy")
-        member.pause()
+        machine.pause()
         site.pause(0.2)  # until its last writes have completed
         subprocess.run(["cp", "-a", data, copy], check=True)
-        member.resume()
+        machine.resume()
         site.pause(context.duration_s)
-        member.kill()
+        machine.kill()
         for path in data.iterdir():  # The directory itself is a mount point.
             if path.is_dir():
                 shutil.rmtree(path)
@@ -304,72 +382,84 @@ def old_copy(context: Context) -> None:
                 path.unlink()
         subprocess.run(["cp", "-a", f"{copy}/.", data], check=True)
         shutil.rmtree(copy)
-        site.start(member)
+        site.start(machine)
 
 
-def misconfigure(context: Context, directories: dict[Member, Path]) -> None:
+def stale_description(context: Context) -> None:
+    """A machine starts with the description that it had saved at first, or without any."""
+    with context.trouble():
+        machine = context.machine
+        machine.kill()
+        if machine.old_state and context.chance.random() < 0.8:
+            machine.state.write_bytes(machine.old_state)
+        else:
+            machine.state.unlink(missing_ok=True)
+        context.site.start(machine)
+
+
+def misconfigure(context: Context, directories: dict[Machine, Path]) -> None:
     """Runs stopped servers with a mistake for a while. They may refuse to start."""
     site = context.site
-    for member, directory in directories.items():
-        site.start(member, directory, may_refuse=True)
+    for machine, directory in directories.items():
+        site.start(machine, directory, may_refuse=True)
     site.pause(max(4, context.duration_s))
     if site.health(timeout_s=2).get("ok"):
         users = site.run("client", "acl", "users")
         if users.returncode == 0 and b"app" not in users.stdout:
             site.timeline.violate(4, "health is OK, but the cluster has lost its users and data")
-    for member in directories:
-        member.kill()
+    for machine in directories:
+        machine.kill()
 
 
 def restart_elsewhere(context: Context) -> None:
     """A service manager starts all servers with their usual files, but in another directory."""
     with context.trouble(of_all=True):
-        directories = {member: member.home / "elsewhere" for member in context.site.members}
-        for member, directory in directories.items():
-            member.kill()
+        directories = {machine: machine.home / "elsewhere" for machine in context.site.active}
+        for machine, directory in directories.items():
+            machine.kill()
             directory.mkdir(exist_ok=True)
         misconfigure(context, directories)
-        for member in directories:
-            context.site.start(member)
+        for machine in directories:
+            context.site.start(machine)
 
 
 def unmounted_disks(context: Context) -> None:
     """After a power failure, one, two or all machines start before their disks are mounted."""
     site = context.site
     with context.trouble(of_all=True):
-        chosen = context.chance.sample(site.members, context.chance.randint(1, 3))
+        chosen = context.chance.sample(site.active, context.chance.randint(1, 3))
         with contextlib.ExitStack() as stack:
-            for member in chosen:
-                member.kill()
-                stack.enter_context(hidden(member.data))
-            misconfigure(context, {member: member.home for member in chosen})
-        for member in chosen:
-            site.start(member)
+            for machine in chosen:
+                machine.kill()
+                stack.enter_context(hidden(machine.data))
+            misconfigure(context, {machine: machine.home for machine in chosen})
+        for machine in chosen:
+            site.start(machine)
 
 
 def wiped_disk(context: Context) -> None:
     """A machine starts with an empty disk, until the operator replaces it."""
     with context.trouble(is_exclusive=True):
-        member = context.member
-        member.kill()
-        subprocess.run(["find", member.data, "-type", "f", "-delete"], check=True)
-        misconfigure(context, {member: member.home})
-        new = replace_machine(context)
-    context.stage.watch(new)
+        machine = context.machine
+        machine.kill()
+        subprocess.run(["find", machine.data, "-type", "f", "-delete"], check=True)
+        misconfigure(context, {machine: machine.home})
+        members = replace_machine(context)
+    context.watch(members)
 
 
 def forgotten_option(context: Context) -> None:
     """An edit of a server's file drops a line. The operator restores the line later."""
     with context.trouble():
-        member = context.member
-        text = member.config.read_text()
-        option = "witness" if not member.has_data else context.chance.choice(
+        machine = context.machine
+        text = machine.config.read_text()
+        option = "witness" if not machine.data_count else context.chance.choice(
             ("cluster", "etcd-port", "initial-admin", "maxmemory-policy", "segment-size"))
-        stop(context.site, member)
-        member.config.write_text(re.sub(rf"(?m)^{option} = .*\n", "", text))
-        misconfigure(context, {member: member.home})
-        member.config.write_text(text)
-        context.site.start(member)
+        stop(context.site, machine)
+        machine.config.write_text(re.sub(rf"(?m)^{option} = .*\n", "", text))
+        misconfigure(context, {machine: machine.home})
+        machine.config.write_text(text)
+        context.site.start(machine)
 
 
 # ---- jobs of applications ----
@@ -523,12 +613,13 @@ class Action(NamedTuple):
 
 ACTIONS = (
     Action(backup, 0.4), Action(snapshot, 0.15), Action(leader_transfer, 0.35),
-    Action(restart, 0.3), Action(replacement, 0.15), Action(undo, 0.15), Action(split, 0.6),
+    Action(restart, 0.3), Action(replacement, 0.15), Action(undo, 0.15), Action(split, 0.4),
+    Action(split_onto_known, 0.4), Action(move, 0.5), Action(renewal, 0.15), Action(rotation, 0.15),
+    Action(revocation, 0.15), Action(stale_description, 0.25),
     Action(kill, 0.3), Action(hang, 0.15), Action(full_disk, 0.35), Action(stalled_disk, 0.15),
     Action(power_failure, 0.1), Action(restart_elsewhere, 0.1), Action(forgotten_option, 0.2),
-    Action(old_copy, 0.15),
-    Action(unmounted_disks, 0.15), Action(wiped_disk, 0.1),
-    Action(process_crash, 0.4), Action(upload, 0.3), Action(bulk_import, 0.25, Sessions),
+    Action(old_copy, 0.15), Action(unmounted_disks, 0.15), Action(wiped_disk, 0.1),
+    Action(process_crash, 0.2), Action(upload, 0.3), Action(bulk_import, 0.25, Sessions),
     Action(mass_deletion, 0.6, Sessions), Action(bitop, 0.8, Bitmaps),
     Action(new_index_field, 0.4, Documents), Action(report, 0.5, Documents),
     Action(report_in_transaction, 0.4, Documents), Action(searches_in_transactions, 0.5, Documents),

@@ -6,7 +6,8 @@ thread, so that one's wait does not hide another's.
 import re
 
 from clients import Etcd, Http, Redis, Waiter, error_of
-from deployment import Deployment, Member
+from deployment import Deployment
+from machine import Member
 from timeline import Probe, Reading
 
 PERIOD_S = 0.25
@@ -70,7 +71,7 @@ class Monitor(RedisCanary):
         if "raft_term" in fields:
             self.timeline.readings.append(Reading(
                 self.member.id, self.timeline.now(), fields["raft_term"],
-                fields.get("raft_leader") == self.member.id, fields["used_memory"],
+                fields.get("raft_leader") == self.member.node_id, fields["used_memory"],
                 fields["used_memory_keys"] + fields["used_memory_indexes"], fields["evicted_keys"],
                 self.member.shard))
 

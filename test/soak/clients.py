@@ -12,7 +12,8 @@ from typing import Any, Self
 import etcd
 import resp
 from activity import Meter
-from deployment import ETCD_PORT, GONE, TIMEOUT_S, Deployment, Member
+from deployment import ETCD_PORT, GONE, TIMEOUT_S, Deployment
+from machine import Member
 from promises import Counter
 from sharded_cluster import slot_of
 
@@ -65,7 +66,7 @@ class Waiter:
 
         if has_arrived(QUICK_S):
             return
-        meter = Meter(self.site.servers_of(self.member.shard))
+        meter = Meter(self.site.members_of(self.member.shard))
         for _ in range(round(TIMEOUT_S / TICK_S)):
             if has_arrived(TICK_S):
                 return
@@ -138,7 +139,7 @@ class Client(Redis):
     def follow(self, address: str) -> None:
         self.close()
         for machine in self.site.machines:
-            for server in machine.servers.values():
+            for server in [*machine.members.values(), *machine.former_members]:
                 if server.has_data and server.client_address == address:
                     self.member = server
                     return

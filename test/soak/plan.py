@@ -15,8 +15,9 @@ SHARDS = (0,) * 8 + (2, 3)
 DELAYS_S = (0, 0, 0.2, 0.5, 2)
 NOT_WITH_SHARDS = dict.fromkeys(("report_in_transaction", "searches_in_transactions"),
                                 "shards refuse a search in a transaction")
-ONLY_WITH_SHARDS = {"process_crash": "only the service of several shards restarts its servers",
-                    "split": "the applications use hash tags only with shards"}
+ONLY_WITH_SHARDS = {"move": "a cluster without shards replaces its members instead",
+                    **dict.fromkeys(("split", "split_onto_known"),
+                                    "the applications use hash tags only with shards")}
 
 
 class Event(NamedTuple):

@@ -1,6 +1,6 @@
 """
 Judges a Timeline. Nothing here talks to a server, so test_promises.py can try each check from both
-sides. Deployment.supervise checks promise 1, and recovery.py checks promise 6.
+sides. Deployment.supervise checks promise 1, recovery.py promise 6, and description.py promise 8.
 """
 
 import bisect
@@ -59,6 +59,7 @@ class Outage(NamedTuple):
     start: float
     end: float
     errors: list[str]
+    shard: int
 
     def __str__(self) -> str:
         cause = statistics.mode(self.errors or ["it hung"])
@@ -94,7 +95,7 @@ def outages(timeline: Timeline) -> Iterator[Outage]:
                 continue
             if sum(one.stalled_s + RETRY_S for one in run) >= OUTAGE_S:
                 yield Outage(member, run[0].start, probe.end,
-                             [one.error for one in run if one.error])
+                             [one.error for one in run if one.error], probe.shard)
             run = []
 
 
@@ -163,7 +164,7 @@ def reports_full_member(timeline: Timeline, run: list[Probe]) -> bool:
     text = " ".join(one.error for one in run)
     named = {int(member) for member in re.findall(r"node (\d+) has [^;:]* of memory left", text)}
     return ("disk" in text and bool(timeline.troubled(start, end))
-            or any(one.member in named and start <= one.time <= end
+            or any(timeline.node_id(one.shard, one.member) in named and start <= one.time <= end
                    and not timeline.setup.has_room(one.used_memory) for one in timeline.readings))
 
 
@@ -190,9 +191,10 @@ def health_admits_service(timeline: Timeline) -> Iterator[Violation]:
     """Health speaks for all shards, so a failed SET in any of them justifies it."""
     by_shard = [series(timeline.of_shard(shard), "SET") for shard in timeline.shard_numbers]
     for member, writes in series(timeline, "SET").items():
-        # The machine of a witness has no probes of that shard.
-        others = [probe for shard in by_shard if member not in shard
-                  for probes in shard.values() for probe in probes]
+        # A machine has no probes of a shard in which it has a witness, or no member at that time.
+        others = [probe for shard in by_shard for probes in shard.values() for probe in probes
+                  if member not in shard or probe.start > shard[member][-1].end
+                  or probe.end < shard[member][0].start]
         yield from false_alarms(timeline, member, writes + others, series(timeline, "health")[0])
 
 
@@ -244,8 +246,8 @@ def a_minority_costs_no_write(timeline: Timeline) -> Iterator[Violation]:
         has_room = all(timeline.setup.has_room(reading.used_memory) for reading in readings)
         refusals = [error for error in outage.errors if error.startswith("OOM")]
         # OOM names the member whose limit is reached. Any other member is really full.
-        if not refusals or has_room and any(f"node {member} has" in refusals[-1]
-                                            for member in troubled):
+        names = [f"node {timeline.node_id(outage.shard, member)} has" for member in troubled]
+        if not refusals or has_room and any(name in refusals[-1] for name in names):
             yield Violation(5, str(outage), outage.start, outage.end)
 
 

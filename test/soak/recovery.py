@@ -7,8 +7,8 @@ from typing import Any
 
 from activity import Meter
 from clients import Redis, error_of
-from control_group import set_limit
-from deployment import WITNESS_MIB, WITNESS_SHARE_MIB, Deployment, Member, RoundOver
+from deployment import WITNESS_SHARE_MIB, Deployment, RoundOver
+from machine import Machine, Member
 from timeline import MIB
 
 POLL_S = 0.25
@@ -19,20 +19,20 @@ VALUE_SIZE = 50_000
 
 def unfinished_snapshot_bytes(site: Deployment) -> int:
     total = 0
-    for member in site.servers:
+    for member in site.members:
         with contextlib.suppress(OSError):
-            total += os.path.getsize(os.path.join(member.data, "snapshot.tmp"))
+            total += (member.directory / "snapshot.tmp").stat().st_size
     return total
 
 
-def await_recovery(site: Deployment, obstacle: Callable[[], str]) -> None:
+def await_recovery(site: Deployment, obstacle: Callable[[], str], promise: int = 6) -> None:
     """
     Polls until `obstacle` returns an empty string, or else ends the round. Time counts only while
     all members are idle, no snapshot grows, and no action impairs any member.
     """
     timeline = site.timeline
     start, waited_s = timeline.now(), 0.0
-    meter, polled = Meter(site.servers), start
+    meter, polled = Meter(site.members), start
     while text := obstacle():
         written = unfinished_snapshot_bytes(site)
         site.pause(POLL_S)
@@ -41,9 +41,35 @@ def await_recovery(site: Deployment, obstacle: Callable[[], str]) -> None:
             waited_s += min(timeline.now() - polled, 4 * POLL_S)
         polled = timeline.now()
         if waited_s > PATIENCE_S or timeline.now() > start + PATIENCE_S_MAX:
-            timeline.violate(6, text, since=start)
+            timeline.violate(promise, text, since=start)
             site.is_over.set()
             raise RoundOver()
+
+
+def insist(site: Deployment, *words: Any) -> str:
+    """Repeats an administrator's command until it succeeds, and returns its output."""
+    output = b""
+
+    def why_failed() -> str:
+        nonlocal output
+        with site.editing:
+            done = site.run(*words)
+        output, error = done.stdout, done.stderr.decode().strip()
+        return f"`{' '.join(map(str, words))}` fails: {error}" if done.returncode else ""
+
+    await_recovery(site, why_failed)
+    return output.decode()
+
+
+def learn_node_id(site: Deployment, member: Member) -> None:
+    def why_unlisted() -> str:
+        for one in site.listed_members(member.shard):
+            if one["address"] == member.address:
+                member.node_id = site.timeline.node_ids[member.shard, member.id] = one["id"]
+                return ""
+        return f"shard {member.shard} does not list {member.address}"
+
+    await_recovery(site, why_unlisted)
 
 
 def may_be_full(site: Deployment) -> bool:
@@ -51,28 +77,32 @@ def may_be_full(site: Deployment) -> bool:
     return not all(site.setup.has_room(reading.used_memory) for reading in site.timeline.readings)
 
 
-def is_smallest(site: Deployment, machine: Member) -> bool:
+def share_mib(machine: Machine) -> float:
+    witness_count = len(machine.members) - machine.data_count
+    return (machine.memory_mib - witness_count * WITNESS_SHARE_MIB) / machine.data_count
+
+
+def is_smallest(site: Deployment, member: Member) -> bool:
     """With two shards and witnesses, one machine has two data members. The others have one, which
     also gets the memory that their witness leaves. It may then have room for twice as many keys."""
-    return (site.setup.has_witness
-            and [server.has_data for server in machine.servers.values()] == [True, True])
+    return member.has_data and any(share_mib(member.machine) < share_mib(other.machine)
+                                   for other in site.data_members(member.shard))
 
 
 def blames_smallest_machine(site: Deployment, problem: dict[str, Any]) -> bool:
     return (problem["problem"] == "early_eviction" and "has memory for only" in problem["message"]
-            and any(machine.id == problem["member"] and is_smallest(site, machine)
-                    for machine in site.members))
+            and any(member.node_id == problem["member"] and is_smallest(site, member)
+                    for member in site.members))
 
 
-def add_memory_if_outgrown(site: Deployment, machine: Member) -> None:
+def add_memory_if_outgrown(site: Deployment, member: Member) -> None:
     """A member that is down does not limit the data, which may then outgrow the smallest machine.
     Its replacement stays a learner, and the operator follows the advice of health."""
-    if (is_smallest(site, machine)
+    if (is_smallest(site, member)
             and any(one.used_memory > site.setup.capacity for one in site.timeline.readings)
-            and any((one["member"], one["problem"]) == (machine.id, "too_small")
+            and any((one["member"], one["problem"]) == (member.node_id, "too_small")
                     for one in site.health().get("problems", []))):
-        machine.memory_mib = 2 * (site.setup.memory_mib + WITNESS_MIB - WITNESS_SHARE_MIB)
-        set_limit(machine.group, machine.memory_mib)
+        site.fit_memory(member.machine)
 
 
 def why_unhealthy(site: Deployment) -> str:

@@ -3,6 +3,7 @@
 import argparse
 import contextlib
 import itertools
+import signal
 import threading
 from collections.abc import Callable
 from typing import Any, NamedTuple
@@ -10,7 +11,9 @@ from typing import Any, NamedTuple
 from actions import Context, Stage
 from canaries import CANARIES, Health, LeaseHolder, Searcher
 from cluster import Environment
-from deployment import Deployment, Member, RoundOver
+from deployment import Deployment, RoundOver
+from description import check_description
+from machine import Member
 from plan import Event, Plan, chance_of
 from recovery import check_freed_memory, check_recovery
 from timeline import Timeline
@@ -20,7 +23,7 @@ CALM_S = 2  # before each step, and after the last
 
 class Result(NamedTuple):
     timeline: Timeline
-    peaks: list[tuple[float, int]]  # each server's peak and limit, in MiB
+    peaks: list[tuple[float, int]]  # each machine's peak and limit, in MiB
     logs: dict[int, str]
 
 
@@ -82,6 +85,8 @@ class Round:
         self.load.repeat(Health(site).step, Health.period_s)
         for number, step in enumerate(self.plan.steps):
             site.pause(CALM_S)
+            for machine in site.active:
+                machine.keep_old_state()
             shard = chance_of(self.plan.seed, "shard", number).choice(self.timeline.shard_numbers)
             stage = Stage(site, self.applications, self.watch)
             positions = stage.positions(shard)
@@ -89,6 +94,7 @@ class Round:
                 self.begin(stage, number, event, positions[event.role], shard)
             self.actions.join()
             site.admit_newcomers()
+            check_description(site)
         site.pause(CALM_S)
         self.load.join()
         self.check_end()
@@ -110,13 +116,12 @@ class Round:
                 self.load.repeat(one.step, one.period_s * len(instances))
 
     def watch(self, member: Member) -> None:
-        """Starts the member's canaries, which stop when it is replaced."""
-        for server in member.servers.values():
-            kinds = [*CANARIES, *[LeaseHolder] * (server.shard == 0),
-                     *[Searcher] * ("documents" in self.applications)]
-            for kind in kinds if server.has_data else []:
-                self.load.repeat(kind(self.site, server).step, kind.period_s,
-                                 lambda: member in self.site.in_use)
+        """Starts the member's canaries, which stop when it is replaced or moved."""
+        kinds = [*CANARIES, *[LeaseHolder] * (member.shard == 0),
+                 *[Searcher] * ("documents" in self.applications)]
+        for kind in kinds if member.has_data else []:
+            self.load.repeat(kind(self.site, member).step, kind.period_s,
+                             lambda: member in self.site.members)
 
     def begin(self, stage: Stage, number: int, event: Event, position: int, shard: int) -> None:
         def perform() -> None:
@@ -140,10 +145,8 @@ class Round:
         self.site.is_over.set()
         self.supervisor.join()
         end = self.timeline.now()
-        for member in self.site.machines:
-            if member.running:
-                member.process.kill()
-            member.kill_children()
+        for machine in self.site.machines:
+            machine.send_to_all(signal.SIGKILL)
         self.actions.join()
         self.load.join()
         self.timeline.probes = [probe for probe in self.timeline.probes if probe.end <= end]
@@ -160,5 +163,6 @@ def run_round(plan: Plan, options: argparse.Namespace) -> Result:
                 this_round.run()
         finally:
             this_round.end()
-        return Result(site.timeline, [(one.peak_mib, one.memory_mib) for one in site.machines],
+        return Result(site.timeline, [(one.peak_mib, one.memory_mib) for one in site.machines
+                                      if one.process],
                       {one.id: one.log() for one in site.machines})

@@ -1,6 +1,6 @@
 """
 The soak test: runs random applications and operator actions against real clusters, and checks
-seven promises. See README.md.
+eight promises. See README.md.
 
 The exit status is 0 if the test passed, 1 if it failed, and 77 if this machine cannot run it.
 """
@@ -168,7 +168,7 @@ class Soak:
 def print_failure(plan: Plan, result: Result, found: list[Violation]) -> None:
     timeline = result.timeline
     for number, log in result.logs.items():
-        print(f"\nThe end of the log of server {number}:")
+        print(f"\nThe end of the log of machine {number}:")
         print("\n".join("    " + line[:300] for line in log.splitlines()[-LOG_LINES:]))
     print("\nThe last actions:")
     for span in [span for span in timeline.spans if span.start <= found[0].end][-LAST_ACTIONS:]:

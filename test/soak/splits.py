@@ -1,29 +1,30 @@
-"""The steps of the action `split`. The operator repeats each command until it succeeds."""
+"""The steps of splits and moves. The operator repeats each command until it succeeds."""
 
+import concurrent.futures
 from typing import Any
 
-from deployment import CRASH, PORT, Deployment, Member, host_of
-from recovery import await_recovery
+from deployment import Deployment
+from machine import CRASH, Machine, Member
+from recovery import await_recovery, insist, learn_node_id
 
 
-def begin_split(site: Deployment, parent: int, child: int) -> list[Member]:
-    """Returns the new machines, which are not started."""
-    numbers = [next(site.numbers) for _ in range(3)]
-    hosts = [f"{host_of(number)}:{PORT + child}" for number in numbers]
+def begin_split(site: Deployment, parent: int, child: int, machines: list[Machine]) -> list[Member]:
+    """Returns the new members. New machines are enrolled, but not started."""
+    members = [machine.add_member(child, has_data=place < 2 or not site.setup.has_witness)
+               for place, machine in enumerate(machines)]
+    hosts = [member.address for member in members]
     if site.setup.has_witness:
         hosts.insert(2, "--witness")
-
-    def why_not_begun() -> str:
-        with site.editing:
-            done = site.run("client", "shard", "split", parent, *hosts, "--yes", "--no-wait")
-        return f"shard split fails: {done.stderr.decode().strip()}" if done.returncode else ""
-
-    await_recovery(site, why_not_begun)
-    with site.editing:
-        return [site.install(number) for number in numbers]
+    for machine in machines:
+        site.fit_memory(machine)
+    insist(site, "client", "shard", "split", parent, *hosts, "--yes", "--no-wait")
+    for machine in machines:
+        if not machine.text:
+            site.join(machine)
+    return members
 
 
-def cancel_split(site: Deployment, child: int) -> bool:
+def cancel_split(site: Deployment, child: int, members: list[Member]) -> bool:
     """Returns False if the slots have already moved."""
     is_cancelled = False
 
@@ -38,10 +39,12 @@ def cancel_split(site: Deployment, child: int) -> bool:
         is_cancelled = done.returncode == 0
         return "" if is_cancelled else f"shard cancel fails: {error}"
 
-    for machine in site.newcomers:
-        machine.expected_end = True  # A server exits when it learns that it was removed.
+    for member in members:
+        member.is_leaving = True
     with site.timeline.span("shard cancel"):
         await_recovery(site, why_not_cancelled)
+    for member in members:
+        member.is_leaving = is_cancelled
     return is_cancelled
 
 
@@ -59,9 +62,30 @@ def await_end_of_split(site: Deployment, *shard_counts: int) -> list[dict[str, A
     return listed
 
 
-def retire_newcomers(site: Deployment) -> None:
-    for machine in site.newcomers:
-        machine.kill()
-        for crash in CRASH.findall(machine.log()):
-            site.timeline.violate(1, f"server {machine.id} crashed in a cancelled split: {crash}")
-    site.newcomers = []
+def dismiss(site: Deployment, member: Member) -> None:
+    """Waits until the machine has deleted a removed member, and takes back its memory."""
+    machine = member.machine
+    machine.drop_member(member.shard)
+    await_recovery(site, lambda: f"{machine} still has its removed member of shard {member.shard}"
+                   * bool(member.find_process() or member.is_stored), promise=8)
+    site.fit_memory(machine)
+    for crash in CRASH.findall(machine.log()):
+        site.timeline.violate(1, f"a server of {machine} has crashed: {crash}")
+
+
+def move_member(site: Deployment, old: Member, target: Machine) -> Member:
+    """The command waits for the new member, so a new machine joins meanwhile."""
+    new = target.add_member(old.shard, old.has_data)
+    site.fit_memory(target)
+    old.is_leaving = True
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        command = pool.submit(insist, site, "client", "shard", "move", old.shard, old.host,
+                              new.address)
+        if not target.text:
+            await_recovery(site, lambda: "shard move writes no file" * (not site.file_of(target)))
+            site.join(target)
+            site.start(target)
+            site.newcomers.append(target)
+        command.result()
+    learn_node_id(site, new)
+    return new

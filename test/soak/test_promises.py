@@ -10,6 +10,7 @@ sys.path[1:1] = [os.path.join(TESTS, path) for path in ("lib", "etcd")]
 
 from activity import Meter, usage_of
 from cluster import Environment, Server
+from description import Findings, faults_of, why_not_isolated
 from known_failures import read_known_failures
 from plan import NOT_WITH_SHARDS, ONLY_WITH_SHARDS, draw
 from promises import Counter, violations
@@ -222,6 +223,47 @@ def each_shard_keeps_the_promises_on_its_own(_: Environment) -> None:
     expect_equal(broken(down(2, 3), *served, *refused, *alarms, setup=sharded), set(),
                  "health reports one shard")
     expect_equal(broken(*served, *alarms, setup=sharded), {4}, "health reports no outage")
+
+
+@case()
+def health_may_report_a_shard_that_a_machine_has_left(_: Environment) -> None:
+    def of_shard_1(probes: Iterator[Probe], member: int) -> list[Probe]:
+        return [probe._replace(shard=1, member=member) for probe in probes]
+
+    parts = (down(2, 3), *polls("SET"), Probe("SET", 1, 1, 2, shard=1),
+             *(probe._replace(member=0) for probe in polls("health", "no leader")))
+    for error, promises in ("CLUSTERDOWN", set()), ("", {4}):
+        expect_equal(broken(*parts, *of_shard_1(polls("SET", error), 4),
+                            setup=STORE._replace(shards=2)), promises)
+
+
+@case()
+def an_error_names_a_member_by_its_node_id(_: Environment) -> None:
+    for node_id, promises in (102, [5]), (2, []):
+        timeline = timeline_of(down(2), reading(9), *polls("SET", f"OOM node {node_id} has no room"))
+        timeline.node_ids[0, 2] = 102
+        expect_equal([violation.promise for violation in violations(timeline)], promises)
+
+
+@case()
+def a_machine_must_have_its_file_and_exactly_its_members(_: Environment) -> None:
+    right = Findings(True, {0, 2}, {0, 2}, {0, 2}, removal_count=1, deletion_count=1)
+    expect_equal(list(faults_of(right)), [], "a machine as described")
+    expect_equal(list(faults_of(right._replace(deletion_count=0))), [], "a member that never ran")
+    for wrong in ({"has_its_file": False}, {"running": {0}}, {"running": {0, 1, 2}},
+                  {"stored": {2}}, {"stored": {0, 1, 2}}, {"deletion_count": 2}):
+        expect_equal(len(list(faults_of(right._replace(**wrong)))), 1, wrong)
+
+
+@case()
+def a_revocation_must_cut_off_exactly_one_machine(_: Environment) -> None:
+    def is_right(*cut_off: int) -> bool:
+        return not why_not_isolated([{"address": f"db{host}:8080", "connected": host not in cut_off}
+                                     for host in (1, 2, 10)], "db1")
+
+    expect(is_right(1), "the revoked machine")
+    expect(not is_right() and not is_right(1, 10) and not is_right(2), "other machines")
+    expect(why_not_isolated([], "db1"), "a shard without a leader")
 
 
 @case()

@@ -17,6 +17,7 @@ PROMISES = {
     5: "A minority that is down, behind or out of disk costs the others no write and no cached key",
     6: "When the trouble ends, the cluster recovers without an operator",
     7: "A request that fails or only reads costs a cache at most its share",
+    8: "A machine keeps its file, and runs what the cluster describes",
 }
 
 
@@ -94,6 +95,8 @@ class Timeline:
         self.probes: list[Probe] = []
         self.readings: list[Reading] = []
         self.violations: list[Violation] = []  # those that need no further judgment
+        # By shard and member, if a member's node id is not the number of its machine.
+        self.node_ids: dict[tuple[int, int], int] = {}
         self.largest_value = 0  # in bytes. A cache cannot evict a part of a value.
 
     def now(self) -> float:
@@ -124,6 +127,9 @@ class Timeline:
         """The id of the member that was last seen leading, or 0."""
         return next((one.member for one in reversed(self.readings)
                      if one.is_leader and one.shard == shard), 0)
+
+    def node_id(self, shard: int, member: int) -> int:
+        return self.node_ids.get((shard, member), member)
 
     def during(self, start: float, end: float) -> list[Span]:
         return [span for span in self.spans if span.start <= end and span.end >= start]
