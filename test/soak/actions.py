@@ -23,6 +23,7 @@ from machine import PORT, Machine, Member
 from namespaces import slow_link_to
 from recovery import add_memory_if_outgrown, await_recovery, learn_node_id
 from resp import encode
+from restores import restore
 from small_disk import fill, frozen, hidden, make_room
 from splits import await_end_of_split, begin_split, cancel_split, dismiss, move_member
 from timeline import Span
@@ -375,11 +376,7 @@ def old_copy(context: Context) -> None:
         machine.resume()
         site.pause(context.duration_s)
         machine.kill()
-        for path in data.iterdir():  # The directory itself is a mount point.
-            if path.is_dir():
-                shutil.rmtree(path)
-            else:
-                path.unlink()
+        machine.empty_disk()
         subprocess.run(["cp", "-a", f"{copy}/.", data], check=True)
         shutil.rmtree(copy)
         site.start(machine)
@@ -460,6 +457,23 @@ def forgotten_option(context: Context) -> None:
         misconfigure(context, {machine: machine.home})
         machine.config.write_text(text)
         context.site.start(machine)
+
+
+# ---- disasters, after the load has stopped ----
+
+def counters_of(context: Context) -> list[bytes]:
+    return [one.client.key.encode() for instances in context.stage.applications.values()
+            for one in instances]
+
+
+def restore_in_place(context: Context) -> None:
+    with context.span():
+        restore(context.site, counters_of(context), onto_others=False)
+
+
+def restore_elsewhere(context: Context) -> None:
+    with context.span():
+        restore(context.site, counters_of(context), onto_others=True)
 
 
 # ---- jobs of applications ----
@@ -605,6 +619,7 @@ class Action(NamedTuple):
     function: Callable[[Context], None]
     probability: float  # that a round draws it, if it has the application
     application: type[Application] | None = None
+    is_disaster: bool = False
 
     @property
     def name(self) -> str:
@@ -625,4 +640,6 @@ ACTIONS = (
     Action(report_in_transaction, 0.4, Documents), Action(searches_in_transactions, 0.5, Documents),
     Action(slow_link, 0.3), Action(runaway_script, 0.25), Action(late_pages, 0.6, Documents),
     Action(large_reads, 0.25, Sessions), Action(stalled_clients, 0.25, Sessions),
+    Action(restore_in_place, 0.2, is_disaster=True),
+    Action(restore_elsewhere, 0.2, is_disaster=True),
 )

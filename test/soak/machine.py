@@ -10,6 +10,7 @@ move, a member's node id differs from that.
 import contextlib
 import os
 import re
+import shutil
 import signal
 import types
 from pathlib import Path
@@ -113,6 +114,13 @@ class Machine(Server):
     def keep_old_state(self) -> None:
         with contextlib.suppress(FileNotFoundError):
             self.old_state = self.old_state or self.state.read_bytes()
+
+    def empty_disk(self) -> None:
+        for path in Path(self.data).iterdir():  # The directory itself is a mount point.
+            if path.is_dir():
+                shutil.rmtree(path)
+            else:
+                path.unlink()
 
     def set_memory(self, mib: int) -> None:
         set_limit(self.group, mib)

@@ -34,13 +34,19 @@ class Plan(NamedTuple):
     fill: float  # the initial data, relative to the capacity
     applications: list[type[Application]]
     steps: list[list[Event]]  # The events of a step overlap. Steps follow each other.
+    disasters: list[Event]  # They follow the recovery, one at a time.
+
+    def all_steps(self) -> list[list[Event]]:
+        return self.steps + [[event] for event in self.disasters]
 
     def names(self) -> list[str]:
         return list(dict.fromkeys([application.name for application in self.applications]
-                                  + [event.action.name for step in self.steps for event in step]))
+                                  + [event.action.name for step in self.all_steps()
+                                     for event in step]))
 
     def __str__(self) -> str:
-        steps = "; ".join(" + ".join(event.action.name for event in step) for step in self.steps)
+        steps = "; ".join(" + ".join(event.action.name for event in step)
+                          for step in self.all_steps())
         return (f"seed {self.seed}: {self.setup}, filled to {self.fill:.0%}; "
                 f"{', '.join(application.name for application in self.applications)}; {steps}")
 
@@ -81,7 +87,9 @@ def draw(seed: int, memory_mib: int | None = None, mode: str | None = None,
     events = [draw_events(seed, action) for action in ACTIONS
               if action.application in (None, *applications)
               and (only is None or action.name in only) and is_possible(action.name, setup)]
+    disasters = [one[min(one)] for one in events if one and one[min(one)].action.is_disaster]
+    events = [one for one in events if one and not one[min(one)].action.is_disaster]
     steps = [sorted((one[step] for one in events if step in one), key=lambda event: event.delay_s)
              for step in range(STEPS)]
     return Plan(seed, setup, options, chance.choice((0.4, 0.6, 1.1, 1.1)), applications,
-                [step for step in steps if step])
+                [step for step in steps if step], disasters)

@@ -98,6 +98,11 @@ class Round:
         site.pause(CALM_S)
         self.load.join()
         self.check_end()
+        for event in self.plan.disasters:
+            self.begin(Stage(site, self.applications, self.watch), 0, event, 0, 0)
+            self.actions.join()
+            check_recovery(site, "documents" in self.applications)
+            check_description(site)
 
     def start_applications(self) -> None:
         plan = self.plan
