@@ -30,7 +30,7 @@ WAIT_S = 60
 START = "kvapp server --config kvapp.conf"
 HEALTHY = "OK, the cluster serves reads and writes\n"
 PROTECTIONS = " --tls-clients required --audit audit.log --etcd-port 2379 --http-host 0.0.0.0"
-SCP = '#!/bin/sh\nexec cp -p "$2" "$HOSTS/${3%%:*}/${3#*:}"\n'
+SCP = '#!/bin/sh\nexec cp -pR "$2" "$HOSTS/${3%%:*}/${3#*:}"\n'
 SSH = '#!/bin/sh\ncd "$HOSTS/$1" && exec ip netns exec "$@"\n'
 # `Server` runs its binary with the word "server" and the arguments.
 ON_HOST = '#!/bin/sh\ncd "{home}" && exec ip netns exec {host} "{binary}" "$@"\n'
@@ -46,18 +46,18 @@ def write_script(path: Path, text: str) -> None:
 
 
 @contextlib.contextmanager
-def network(folder: Path) -> Iterator[None]:
+def network(folder: Path, hosts: Sequence[str] = tuple(HOSTS)) -> Iterator[None]:
     """Connects the hosts to a bridge, and gives them names."""
     need_namespaces()
     names = "".join(f"10.77.0.{number} {host} {ALIASES.get(host, '')}\n"
-                    for number, host in enumerate(HOSTS, 1))
+                    for number, host in enumerate(hosts, 1))
     (folder / "hosts.txt").write_text("127.0.0.1 localhost\n" + names, encoding="ascii")
     subprocess.run(["mount", "-t", "tmpfs", "none", "/run"], check=True)
     subprocess.run(["mount", "--bind", folder / "hosts.txt", "/etc/hosts"], check=True)
     run_ip("link add site address 02:00:00:00:00:01 type bridge")
     run_ip("address add 10.77.0.254/24 dev site")
     run_ip("link set site up")
-    for number, host in enumerate(HOSTS, 1):
+    for number, host in enumerate(hosts, 1):
         run_ip(f"netns add {host}")
         run_ip(f"link add {host} type veth peer name eth0 netns {host}")
         run_ip(f"link set {host} master site up")
@@ -67,7 +67,7 @@ def network(folder: Path) -> Iterator[None]:
     try:
         yield
     finally:
-        for link in HOSTS + ["site"]:
+        for link in [*hosts, "site"]:
             run_ip(f"link delete {link}")
         subprocess.run(["umount", "--lazy", "/etc/hosts", "/run"], check=True)
 
@@ -103,12 +103,12 @@ class Site(Shell):
     """
 
     def __init__(self, env: Environment, options: str, init: str,
-                 more_steps: Sequence[str] = ()) -> None:
+                 more_steps: Sequence[str] = (), hosts: Sequence[str] = tuple(HOSTS)) -> None:
         super().__init__(env)
         self.directory = self.root / "home/.config/kvapp"
         self.servers: dict[str, Server] = {}
         self.copied: list[str] = []  # the hosts that have got a file, and have not started since
-        for name in ["bin", *HOSTS]:
+        for name in ["bin", *hosts]:
             (self.root / name).mkdir()
         (self.root / "bin/kvapp").symlink_to(env.binary)
         write_script(self.root / "bin/scp", SCP)
@@ -135,7 +135,7 @@ class Site(Shell):
                 self.start(self.copied.pop(0), command)
             return ""
         if found := re.match(r"scp .* (\w+):|ssh (\w+) kvapp join", command):
-            self.copied.append(found[1] or found[2])
+            self.copied = list(dict.fromkeys([*self.copied, found[1] or found[2]]))
         return super().paste(command, where)
 
     def join(self, output: str) -> list[str]:
