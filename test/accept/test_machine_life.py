@@ -243,7 +243,8 @@ def rotate(site: Operator, trust: ssl.SSLContext) -> None:
 
 def revoke(site: Operator, _: ssl.SSLContext) -> None:
     def states() -> dict[str, str]:
-        return {one["name"].split(":")[0]: one["state"] for one in site.look("machines")["machines"]}
+        listed = site.look("machines")["machines"]
+        return {one["name"].split(":")[0]: one["state"] for one in listed}
 
     joined = dict.fromkeys(HOSTS[:7], "joined")
     wait_until(lambda: states() == joined, WAIT_S, "all machines have followed the rotation")

@@ -240,7 +240,8 @@ def health_may_report_a_shard_that_a_machine_has_left(_: Environment) -> None:
 @case()
 def an_error_names_a_member_by_its_node_id(_: Environment) -> None:
     for node_id, promises in (102, [5]), (2, []):
-        timeline = timeline_of(down(2), reading(9), *polls("SET", f"OOM node {node_id} has no room"))
+        refusals = polls("SET", f"OOM node {node_id} has no room")
+        timeline = timeline_of(down(2), reading(9), *refusals)
         timeline.node_ids[0, 2] = 102
         expect_equal([violation.promise for violation in violations(timeline)], promises)
 
