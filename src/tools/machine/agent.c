@@ -48,6 +48,7 @@ struct agent {
     struct stat file_version;
     struct buf options; /* for the report */
     struct buf saved;   /* the encoded state */
+    bool cannot_save;
     struct shard_poll shards[SHARDS_MAX];
     uint64_t changed_us;
     uint64_t complaint_us;
@@ -137,8 +138,16 @@ static void save_changes(struct agent *agent)
 {
     struct buf state = {0};
     machine_encode(agent->machine, &state);
-    if (slice_equal(buf_slice(&state), buf_slice(&agent->saved)) ||
-        !machine_save(agent->machine, agent->problem, sizeof agent->problem)) {
+    const bool is_same = slice_equal(buf_slice(&state), buf_slice(&agent->saved));
+    const bool had_failed = agent->cannot_save;
+    agent->cannot_save =
+        !is_same && !machine_save(agent->machine, agent->problem, sizeof agent->problem);
+    if (agent->cannot_save && !had_failed) {
+        machine_log(agent->machine, SHARDS_MAX, KVAPP_LOG_ERROR,
+                    "this machine gets no new members or certificates until it can save them: %s",
+                    agent->problem);
+    }
+    if (is_same || agent->cannot_save) {
         buf_done(&state);
         return;
     }
