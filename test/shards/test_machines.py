@@ -169,9 +169,9 @@ def a_removal_deletes_only_the_data_of_that_member(env: Environment) -> None:
     machines.expect_all("first")
 
 
-def expect_kept(machines: Machines, number: int, shard: int, directory: Path) -> None:
+def expect_kept(machines: Machines, number: int, shards: list[int], directory: Path) -> None:
     time.sleep(ROUNDS_S)
-    machines.await_shards(number, [shard])
+    machines.await_shards(number, shards)
     log = machines.servers[number].log()
     expect(has_data(directory) and "deleted the data" not in log, "the data is deleted", log)
 
@@ -182,6 +182,12 @@ def copy_data(machines: Machines) -> Path:
     copy = shutil.copytree(machines.data(1), Path(machines.env.folder, "copy"))
     machines.boot(machines.servers[1])
     return copy
+
+
+def advance_log(machines: Machines) -> None:
+    done = machines.env.run("client", *machines.only(1), stdin="incr counter\n" * 50,
+                            environment=machines.variables, timeout=WAIT_S)
+    expect(b"50" in done.stdout, "the writes fail", done)
 
 
 def return_to(machines: Machines, copy: Path) -> None:
@@ -198,13 +204,13 @@ def a_deposed_leader_that_lacks_a_member_deletes_nothing(env: Environment) -> No
     machines = without_shards(env, 1)
     machines.await_reports(1)
     copy = copy_data(machines)
-    env.run("client", stdin="incr counter\n" * 30, environment=machines.variables)
+    advance_log(machines)
     machines.run("client", "member", "add", machines.host(2))
     machines.boot(machines.machine(2))
     machines.await_reports(2)
     machines.await_voters(None, [1, 2])
     return_to(machines, copy)
-    expect_kept(machines, 2, 0, machines.data(2))
+    expect_kept(machines, 2, [0], machines.data(2))
 
 
 @case(timeout=120)
@@ -214,14 +220,13 @@ def a_deposed_parent_that_missed_the_end_of_its_split_deletes_nothing(env: Envir
     copy = copy_data(machines)
     machines.boot(machines.machine(2))
     machines.run("client", "shard", "split")
+    machines.run("client", "shard", "split", "1", machines.host(2), "--yes")
     time.sleep(ROUNDS_S)
     machines.servers[2].kill()
     return_to(machines, copy)
-    stale = ("client", *machines.only(1))
-    machines.run(*stale, "shard", "cancel")
-    env.run(*stale, stdin="incr counter\n" * 50, environment=machines.variables)
+    advance_log(machines)
     machines.boot(machines.servers[2])
-    expect_kept(machines, 2, 1, machines.data(2, 1))
+    expect_kept(machines, 2, [1, 2], machines.data(2, 1))
 
 
 @case(timeout=120)
@@ -232,7 +237,7 @@ def the_old_cluster_does_not_delete_the_data_of_a_recovered_one(env: Environment
     machines.run("client", "member", "remove", "3")
     machines.run("recover", "--yes", machines.data(3))
     machines.boot(machines.servers[3])
-    expect_kept(machines, 3, 0, machines.data(3))
+    expect_kept(machines, 3, [0], machines.data(3))
     expect_equal(machines.run("client", *machines.only(3), "get",
                               machines.key_of(0)), "first\n")
 
@@ -245,10 +250,37 @@ def a_recovered_cluster_does_not_delete_the_data_of_the_old_one(env: Environment
     machines.run("recover", "--yes", machines.data(1))
     machines.boot(machines.servers[1])
     machines.run("client", *machines.only(1), "put", "recovered", "yes")
-    expect_kept(machines, 2, 0, machines.data(2))
+    expect_kept(machines, 2, [0], machines.data(2))
+
+
+@case(timeout=120)
+def a_restored_cluster_does_not_delete_the_data_of_the_original(env: Environment) -> None:
+    machines, backup = without_shards(env, 2), Path(env.folder, "backup")
+    machines.await_reports(2)
+    machines.run("client", "backup", backup)
+    machines.servers[1].kill()
+    shutil.rmtree(machines.data(1))
+    machines.run("restore", backup, "--config", machines.file(1), "--onto", machines.host(1))
+    machines.boot(machines.servers[1])
+    machines.run("client", *machines.only(1), "put", "restored", "yes")
+    expect_kept(machines, 2, [0], machines.data(2))
 
 
 # ---- outages ----
+
+@case(timeout=120)
+def a_machine_that_cannot_save_its_state_says_so_and_continues_later(env: Environment) -> None:
+    machines = without_shards(env, 1)
+    machines.await_reports(1)
+    state = Path(f"{machines.file(1)}.state")
+    state.unlink()
+    state.mkdir()
+    machines.begin_split(0, machines.host(1))
+    machines.await_line(machines.servers[1], "gets no new members .* until it can save them")
+    state.rmdir()
+    machines.run("client", "shard", "split")
+    machines.expect_all("first")
+
 
 @case(timeout=120)
 def a_member_is_replaced_while_shard_0_is_down(env: Environment) -> None:
