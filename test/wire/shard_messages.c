@@ -66,6 +66,7 @@ static void any_assignment_request(struct prng *prng, struct buf *arena,
     request->revoked_count = prng_next(prng);
     request->certificate = any_text(prng, arena, 0);
     request->options = any_text(prng, arena, 0);
+    request->converted = (uint32_t)prng_next(prng);
     request->member_count = prng_between(prng, 0, SHARDS_MAX);
     for (size_t i = 0; i < request->member_count; i++) {
         request->members[i] = any_placement(prng);
@@ -257,6 +258,7 @@ static void assignment_request_text(const struct assignment_request *request, st
     for (size_t i = 0; i < request->member_count; i++) {
         placement_text(&request->members[i], out);
     }
+    NUMBER(request, converted);
 }
 
 static void assignment_response_text(const struct assignment_response *response, struct buf *out)

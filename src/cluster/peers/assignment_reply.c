@@ -147,7 +147,7 @@ static void record_members(const struct exchange *exchange)
         struct placement claim = exchange->request.members[i];
         for (size_t at = 0; at < exchange->response.member_count; at++) {
             const struct placement *member = &exchange->response.members[at].placement;
-            const bool converts = exchange->request.is_converted[i] &&
+            const bool converts = (exchange->request.converted >> claim.shard & 1) != 0 &&
                                   member->is_witness != claim.is_witness &&
                                   strcmp(member->machine, exchange->request.machine) == 0;
             if ((member->machine[0] == '\0' || converts) && member->shard == claim.shard &&

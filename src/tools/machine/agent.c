@@ -198,7 +198,7 @@ static void put_request(const struct agent *agent, struct buf *out)
     memcpy(request.machine, machine->name, sizeof request.machine);
     for (unsigned shard = 0; shard < SHARDS_MAX; shard++) {
         if (machine_runs(machine, shard)) {
-            request.is_converted[request.member_count] = machine->members[shard].is_converted;
+            request.converted |= (uint32_t)machine->members[shard].is_converted << shard;
             request.members[request.member_count++] = machine->members[shard].placement;
         }
     }

@@ -13,8 +13,8 @@ static void assignment_request_fields(struct codec *codec, struct assignment_req
     codec_count(codec, &request->member_count, SHARDS_MAX);
     for (size_t i = 0; i < request->member_count; i++) {
         placement_fields(codec, &request->members[i]);
-        codec_flags(codec, &request->is_converted[i], NULL, NULL);
     }
+    codec_u32(codec, &request->converted);
     codec_require(codec, request->machine[0] != '\0' &&
                              request->certificate.size <= DESCRIPTION_TEXT_SIZE_MAX &&
                              request->options.size <= DESCRIPTION_TEXT_SIZE_MAX);

@@ -18,7 +18,7 @@ struct assignment_request {
     struct slice options;
     size_t member_count;
     struct placement members[SHARDS_MAX];
-    bool is_converted[SHARDS_MAX]; /* The operator has changed that member's role in the file. */
+    uint32_t converted; /* a bit for each shard whose member's role was edited in the file */
 };
 
 struct assigned_member {
