@@ -197,10 +197,12 @@ def a_lost_administrators_machine_is_replaced_with_shards(env: Environment) -> N
         site.join(site.paste("kvapp client shard split 0 db4 db5 --witness db6 --yes --no-wait"))
         site.paste("kvapp client shard split")
         stolen = steal_server(site, "db4")
+        old = {host: certificate_of(site, host) for host in ("db1", "db2", "db3", "db4", "db5")}
         shutil.rmtree(site.directory)
         recover, *steps = commands_of("SECURITY.md", "A lost administrator's machine")
         site.install(site.paste(recover.replace("db1", "db4")))
-        wait_until(lambda: "has old" not in site.paste("kvapp client machines"), WAIT_S, "reports")
+        site.paste("kvapp cert --dir ~/.config/kvapp/certs --user app")
+        wait_for_new_certificates(site, old)
         site.wait_for_health()
         for step in steps:
             site.paste(step)

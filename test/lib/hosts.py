@@ -28,7 +28,7 @@ HOSTS = [f"db{number}" for number in range(1, 7)]
 ALIASES = {"db4": "new", "db5": "old hosted"}  # The manual has Redis and etcd on these.
 WAIT_S = 60
 START = "kvapp server --config kvapp.conf"
-HEALTHY = "OK, the cluster serves reads and writes\n"
+HEALTHY = r"(Shards [\d-]+: OK, the shard|OK, the cluster) serves reads and writes\n"
 PROTECTIONS = " --tls-clients required --audit audit.log --etcd-port 2379 --http-host 0.0.0.0"
 SCP = '#!/bin/sh\nexec cp -pR "$2" "$HOSTS/${3%%:*}/${3#*:}"\n'
 SSH = '#!/bin/sh\ncd "$HOSTS/$1" && exec ip netns exec "$@"\n'
@@ -169,8 +169,10 @@ class Site(Shell):
                    == count, WAIT_S, "all servers trust the CAs in ca.pem")
 
     def wait_for_health(self) -> None:
-        wait_until(lambda: self.attempt("kvapp client --timeout 2s health") == (0, HEALTHY), WAIT_S,
-                   "health reports no problem")
+        def is_healthy() -> bool:
+            status, output = self.attempt("kvapp client --timeout 2s health")
+            return status == 0 and bool(re.fullmatch(HEALTHY, output))
+        wait_until(is_healthy, WAIT_S, "health reports no problem")
 
     def running(self) -> list[str]:
         return [host for host, server in self.servers.items() if server.running]
