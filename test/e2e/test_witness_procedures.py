@@ -240,5 +240,27 @@ def a_cluster_is_recovered_from_the_witness_alone(env: Environment) -> None:
     check_all_there(cluster, written)
 
 
+@case(timeout=120)
+def a_machine_that_recovers_its_witness_stays_enrolled(env: Environment) -> None:
+    terminal = Terminal(env)
+    terminal.init(2)
+    terminal.start_printed(terminal.run("client", "member", "add", "--witness", terminal.address()))
+    terminal.wait_for_voters([1, 2, 3])
+    terminal.servers[1].kill()
+    terminal.run("client", "put", "planet", "mars")
+    for number in 2, 3:
+        terminal.servers[number].kill()
+    terminal.run("recover", "--yes", terminal.servers[3].data)
+    terminal.start(3, "--config", str(terminal.directory / "server-3.conf"))
+    wait_until(lambda: env.run("client", "member", "convert", "3", "data",
+                               environment=terminal.variables).returncode == 0,
+               WAIT_S, "the machine has reported its member")
+    wait_until(lambda: terminal.servers[3].log().count("ready to accept") == 2, WAIT_S, "a restart")
+    terminal.start_printed(terminal.run("client", "member", "add", terminal.address()))
+    terminal.wait_for_voters([3, 4])
+    wait_for_witnesses(terminal, [])
+    expect_equal(terminal.run("client", "get", "planet"), "mars\n", "the key")
+
+
 if __name__ == "__main__":
     run()
