@@ -455,4 +455,19 @@ def the_files_of_init_restore_their_shards_elsewhere(env: Environment, release: 
     machines.check_keys(expected["password"])
 
 
+@released.case_for_each(timeout=180, since="834378b9")
+def the_files_of_init_restore_their_shards_in_place(env: Environment, release: str) -> None:
+    machines, expected = unpack_machines(env, release)
+    for data in machines.directory.glob("data-*"):
+        shutil.rmtree(data)
+    for number in shards_sample.MACHINE_IDS:
+        machines.run("restore", machines.root / "set", "--config", machines.file(number))
+        machines.boot(machines.machine(number))
+    for shard in range(2):
+        machines.await_voters(shard, [1, 2, 3])
+    machines.check_keys(expected["password"])
+    expect_equal(shards_sample.slots(machines.run("client", "--json", "shard", "list")),
+                 expected["slots"], "the slots")
+
+
 run()

@@ -130,7 +130,7 @@ def the_same_machines_return_to_any_earlier_layout(env: Environment) -> None:
 
 @case(timeout=300)
 def the_backup_and_the_ca_are_enough_and_the_original_is_left_alone(env: Environment) -> None:
-    site = Site(env, 2).found(1, 2, "--witness", 3)
+    site = Site(env, 2).found(1, 2, "--witness", 3, "--etcd-port", "2379", "--http-port", "7000")
     backup, layout = site.back_up("backup"), site.layout()
     site.store("new")
     copy = Site(env, 2)
@@ -145,6 +145,10 @@ def the_backup_and_the_ca_are_enough_and_the_original_is_left_alone(env: Environ
     expect_equal([[witness for _, witness in shard].count(True) for shard in copy.layout()], [1, 1])
     wait_until(lambda: {copy.host(number) for number in copy.servers} == set(re.findall(
         r"127(?:\.\d+){3}", copy.run("client", "machines"))), WAIT_S, "only new machines")
+    for shard, ports in ("0", {"2379", "7000"}), ("1", {"0", "7000", "7001"}):
+        found = {line.split()[-1] for name in ("etcd-port", "http-port")
+                 for line in copy.run("client", "--shard", shard, "config", "get", name).splitlines()}
+        expect(found <= ports, "other ports", shard, found)
     copy.run("client", "user", "add", "copied")
     site.expect_keys("new")
     expect_equal(site.layout(), layout)
