@@ -178,6 +178,8 @@ def files_for_a_restore_follow_the_backups_of_their_own_cluster(env: Environment
     site.launch(2)
     site.await_line(site.servers[2], "run `kvapp restore`", earlier)
     expect("started process" not in site.servers[2].log()[earlier:], "a former member runs")
+    refusal = site.run("restore", first, "--config", site.file(2), status=1)
+    expect("kvapp is running" in refusal, refusal)
     site.servers[2].terminate()
     site.restore(first, [2])
     site.expect_keys("old")

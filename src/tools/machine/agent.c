@@ -419,6 +419,7 @@ int agent_run(struct machine *machine, int socket)
         free(agent);
         return SERVER_FAILED;
     }
+    machine_mark_running(machine);
     agent->changed_us = io_clock_us(agent->io);
     agent->complaint_us = agent->changed_us + COMPLAINT_US;
     for (;;) {

@@ -77,6 +77,10 @@ bool machine_has_seeds(const struct machine *machine);
 bool machine_can_save(const struct machine *machine, char *error, size_t error_size,
                       bool *ret_is_fatal);
 
+/* Marks the machine as running until this process, its agent, exits. */
+void machine_mark_running(const struct machine *machine);
+bool machine_is_running(const struct machine *machine);
+
 /* Appends the state. It shows whether anything has changed. */
 void machine_encode(const struct machine *machine, struct buf *out);
 

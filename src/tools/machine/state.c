@@ -10,6 +10,7 @@
 #include "server/process/server.h"
 #include "tools/cert/pem_keys.h"
 
+#include <fcntl.h>
 #include <libgen.h>
 #include <poll.h>
 #include <stdlib.h>
@@ -379,6 +380,38 @@ bool machine_can_save(const struct machine *machine, char *error, size_t error_s
                      "this machine cannot get members or certificates from the cluster, because "
                      "the directory of %.300s is not writable",
                      machine->file->path);
+}
+
+/* The machine's files are replaced by renames, so the mark is a lock on one byte of their
+ * directory, which several machines may share. Returns that directory, or -1. */
+static int open_mark(const struct machine *machine, struct flock *lock)
+{
+    char directory[PATH_MAX];
+    (void)snprintf(directory, sizeof directory, "%s", machine->file->path);
+    lock->l_start = (off_t)(add_to_digest(0, machine->name) & INT32_MAX);
+    lock->l_len = 1;
+    return open(dirname(directory), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+}
+
+void machine_mark_running(const struct machine *machine)
+{
+    struct flock lock = {.l_type = F_RDLCK};
+    const int directory = open_mark(machine, &lock);
+    if (directory >= 0 && fcntl(directory, F_OFD_SETLK, &lock) != 0) {
+        (void)close(directory);
+    }
+}
+
+bool machine_is_running(const struct machine *machine)
+{
+    struct flock lock = {.l_type = F_WRLCK};
+    const int directory = open_mark(machine, &lock);
+    if (directory < 0) {
+        return false;
+    }
+    const bool is_running = fcntl(directory, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+    (void)close(directory);
+    return is_running;
 }
 
 /* A copy goes only into the directory of a confirmed member, so release 0.8 never finds one, and an

@@ -135,11 +135,12 @@ static bool take_backup(struct layout *layout, struct layout_shard *shard)
                                   .cluster_id = shard->header.cluster_id,
                                   .priority = 1};
         text_copy(place.address, sizeof place.address, slice_of_string(old->address));
-        if (description_find_placement(buf_slice(&description), &place)
-                ? strcmp(place.machine, layout->machine->name) == 0
-                : ran_here(layout, shard, old->address)) {
+        const bool is_placed = description_find_placement(buf_slice(&description), &place);
+        if (is_placed ? strcmp(place.machine, layout->machine->name) == 0
+                      : ran_here(layout, shard, old->address)) {
             const struct placement *present = &layout->machine->members[shard->number].placement;
-            place.is_witness |= old->witness || (present->id == old->id && present->is_witness);
+            place.is_witness |=
+                !is_placed && (old->witness || (present->id == old->id && present->is_witness));
             shard->own = place;
         }
         if (was_revoked(layout, place.machine)) {

@@ -25,10 +25,8 @@
 #include "wire/peer_frames/membership.h"
 
 #include <inttypes.h>
-#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 static bool is_here(const struct restoring *restoring)
 {
@@ -160,9 +158,15 @@ static void close_backup(struct restoring *restoring)
     restoring->has_file = false;
 }
 
-/* The data of a shard that the backup lacks here would keep the machine from ever running it. */
-static int check_other_data(const struct layout *layout)
+/* A running agent would overwrite the new state. The data of a shard that the backup lacks here
+ * would keep the machine from ever running it. */
+static int check_machine(const struct layout *layout)
 {
+    if (layout->source != LAYOUT_OF_SHARD && machine_is_running(layout->machine)) {
+        return tool_error("restore", EXIT_FAILED,
+                          "kvapp is running with %s, so nothing was changed. Stop it first",
+                          layout->machine->file->path);
+    }
     for (unsigned shard = 0; shard < SHARDS_MAX && layout->is_whole; shard++) {
         char path[PATH_MAX];
         if (layout->shards[shard].own.id == 0 && machine_has_data(layout->machine, shard)) {
@@ -208,7 +212,7 @@ static int plan(struct restoring *all, const char *word, const struct backup_set
     if (layout_assembles(layout) && !layout_assemble(layout)) {
         return tool_error("restore", EXIT_FAILED, "%s", layout->error);
     }
-    return layout->machine != NULL ? check_other_data(layout) : EXIT_DONE;
+    return layout->machine != NULL ? check_machine(layout) : EXIT_DONE;
 }
 
 /* No directory looks complete before the machine's state is saved, so an interrupted restore can be
@@ -414,12 +418,11 @@ static int restore_layout(struct layout *layout)
 /* Returns NULL unless `kvapp server` would follow the machine's saved state. */
 static struct machine *load_enrolled(const struct options *options)
 {
-    char directory[PATH_MAX];
+    char ignored[OPTIONS_ERROR_SIZE];
+    bool needs_state = false;
     struct machine *machine = machine_load(options);
-    (void)snprintf(directory, sizeof directory, "%s", machine != NULL ? machine->file->path : "");
     if (machine != NULL && machine->is_enrolled &&
-        (machine->file->settings[OPTION_MACHINE].line != 0 ||
-         access(machine->bundle_path, F_OK) == 0 || access(dirname(directory), W_OK) == 0)) {
+        (machine_can_save(machine, ignored, sizeof ignored, &needs_state) || needs_state)) {
         return machine;
     }
     machine_free(machine);
