@@ -68,8 +68,8 @@ def only_shard_0_gets_the_port_for_etcd_also_after_a_restore(env: Environment) -
                   for one in sections_of(terminal.text("server-1.conf")).values()],
                  [("2379", "7000"), (None, "7001")])
     # The machine derives its members' ports from these, as test_restore.py shows.
-    expect_equal(sorted(re.findall(r"(?m)^(?:etcd|http)-port = (.*)", terminal.text("server-4.conf"))),
-                 ["2379", "7000"])
+    ports = re.findall(r"(?m)^(?:etcd|http)-port = (.*)", terminal.text("server-4.conf"))
+    expect_equal(sorted(ports), ["2379", "7000"])
 
 
 @case(timeout=60)

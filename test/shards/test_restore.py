@@ -4,6 +4,7 @@ import json
 import os
 import re
 import shutil
+import socket
 import sys
 from pathlib import Path
 from typing import Any
@@ -51,7 +52,8 @@ class Site(Machines):
         self.await_success("client", stdin="".join(f"put {key} {value}\n" for key in KEYS).encode())
 
     def expect_keys(self, value: str) -> None:
-        output = self.await_success("client", stdin="".join(f"get {key}\n" for key in KEYS).encode())
+        commands = "".join(f"get {key}\n" for key in KEYS)
+        output = self.await_success("client", stdin=commands.encode())
         expect_equal(output.split()[-len(KEYS):], [value] * len(KEYS))
 
     def back_up(self, name: str) -> Path:
@@ -145,10 +147,11 @@ def the_backup_and_the_ca_are_enough_and_the_original_is_left_alone(env: Environ
     expect_equal([[witness for _, witness in shard].count(True) for shard in copy.layout()], [1, 1])
     wait_until(lambda: {copy.host(number) for number in copy.servers} == set(re.findall(
         r"127(?:\.\d+){3}", copy.run("client", "machines"))), WAIT_S, "only new machines")
-    for shard, ports in ("0", {"2379", "7000"}), ("1", {"0", "7000", "7001"}):
-        found = {line.split()[-1] for name in ("etcd-port", "http-port")
-                 for line in copy.run("client", "--shard", shard, "config", "get", name).splitlines()}
-        expect(found <= ports, "other ports", shard, found)
+    for address, is_witness in copy.layout()[0]:  # A second etcd port would stop shard 1's server.
+        if not is_witness:
+            socket.create_connection((address.split(":")[0], 2379), WAIT_S).close()
+    logs = "".join(server.log() for server in copy.servers.values())
+    expect_equal(set(re.findall(r"monitoring at https://[\d.]+:(\d+)", logs)), {"7000", "7001"})
     copy.run("client", "user", "add", "copied")
     site.expect_keys("new")
     expect_equal(site.layout(), layout)
