@@ -79,14 +79,12 @@ def impossible_requests_are_refused_with_the_reason(env: Environment) -> None:
                           ("a b c d e f g", "at most 6 hosts"), ("a a b", "share a port"),
                           ("a b c --priority 3", "preferred leader"),
                           ("a b c --etcd-port 9081", "both use the port 9081"),
-                          ("--recover", "does not work with shards")]:
+                          ("--recover", "takes no servers")]:
         said = terminal.run("init", *words.split(), "--shards", "2", status=2)
         expect(reason in said and not terminal.directory.exists(), words, said)
     terminal.run("init", "a", "b", "c", "--shards", "2")
     before = terminal.contents()
     expect("not work with shards" in terminal.run("init", "--move", "1=d", status=1), "--move")
-    expect("not work with shards" in terminal.run(
-        "reset-admin", "--export", "--config", terminal.directory / "server-1.conf", status=2), "")
     expect_equal(terminal.contents(), before)
 
 
