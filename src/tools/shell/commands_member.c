@@ -30,6 +30,7 @@
 enum {
     POLL_MS = 200,                 /* how often to check whether a member has caught up */
     PROGRESS_NS = 1000 * 1000000L, /* how often to print a member's progress */
+    PROMOTION_TRIES = 5,
 };
 
 /* ---- arguments ---- */
@@ -62,6 +63,25 @@ static struct flags flags_of(const struct cli_call *call)
 
 /* ---- changes ---- */
 
+static enum exit_status show_change(struct cli *cli, struct flags flags, int status,
+                                    const struct kvapp_change_result *result)
+{
+    bool shows_plan = result->has_plan && (status == 0 || !cli->output.json);
+    if (shows_plan) {
+        member_output_plan(&cli->output, result);
+    }
+    if (status != 0) {
+        return cli_show_error(cli, status);
+    }
+    if (!shows_plan) {
+        member_output_changed(&cli->output, &result->peers);
+    }
+    if (!flags.dry_run) {
+        new_member_update_admin_file(cli, &result->peers);
+    }
+    return EXIT_DONE;
+}
+
 /* Makes one change of the membership and prints its result or its plan. */
 static enum exit_status change(struct cli *cli, struct flags flags, const struct kvapp_edit *edits,
                                size_t count)
@@ -69,21 +89,7 @@ static enum exit_status change(struct cli *cli, struct flags flags, const struct
     const struct kvapp_change change = {
         .edits = edits, .edit_count = count, .dry_run = flags.dry_run, .force = flags.force};
     struct kvapp_change_result result;
-    int status = kvapp_change(cli->client, &change, &result);
-    bool shows_plan = result.has_plan && (status == 0 || !cli->output.json);
-    if (shows_plan) {
-        member_output_plan(&cli->output, &result);
-    }
-    if (status != 0) {
-        return cli_show_error(cli, status);
-    }
-    if (!shows_plan) {
-        member_output_changed(&cli->output, &result.peers);
-    }
-    if (!change.dry_run) {
-        new_member_update_admin_file(cli, &result.peers);
-    }
-    return EXIT_DONE;
+    return show_change(cli, flags, kvapp_change(cli->client, &change, &result), &result);
 }
 
 /* Makes a change that adds or moves the member, and prints how to start it. */
@@ -242,12 +248,12 @@ static bool has_caught_up(struct cli *cli, struct catch_up *progress,
 
 /* Waits until the new member has caught up. Gives up if it stores nothing new for a request
  * timeout, unless its id was chosen automatically. */
-static enum exit_status wait_for(struct cli *cli, struct new_member *new)
+static enum exit_status wait_for(struct cli *cli, struct new_member *new, bool is_first)
 {
     const struct listed_member *member = &new->member;
     struct catch_up progress = {.progress_ns = clock_now_ns()};
     const uint64_t timeout_ns = new->has_chosen_id ? UINT64_MAX : cli->timeout_ms * 1000000ULL;
-    if (new->has_chosen_id && !cli->output.json) {
+    if (is_first && new->has_chosen_id && !cli->output.json) {
         (void)fprintf(cli->output.out,
                       "\nNode %llu stays until node %llu has caught up. Waiting; after Ctrl-C, the "
                       "same command continues.\n",
@@ -395,6 +401,23 @@ static enum exit_status repeat(struct cli *cli, struct flags flags, struct new_m
     return change_and_advise(cli, flags, new, NULL, 0);
 }
 
+/* Under load, the successor can fall behind again before the leader gets the change. */
+static enum exit_status promote_when_ready(struct cli *cli, struct new_member *successor,
+                                           const struct kvapp_edit *edits, size_t count)
+{
+    const struct kvapp_change change = {.edits = edits, .edit_count = count};
+    struct kvapp_change_result result = {0};
+    int status = KV_ERR_REFUSED;
+    for (unsigned tries = 0; status == KV_ERR_REFUSED && tries < PROMOTION_TRIES; tries++) {
+        const enum exit_status exit_status = wait_for(cli, successor, tries == 0);
+        if (exit_status != EXIT_DONE) {
+            return exit_status;
+        }
+        status = kvapp_change(cli->client, &change, &result);
+    }
+    return show_change(cli, (struct flags){0}, status, &result);
+}
+
 static enum exit_status replace(struct cli *cli, struct flags flags, struct new_member *successor)
 {
     const struct kvapp_peers peers = successor->peers;
@@ -431,13 +454,12 @@ static enum exit_status replace(struct cli *cli, struct flags flags, struct new_
     if (exit_status == EXIT_DONE && (there == NULL || successor->has_chosen_id)) {
         exit_status = new_member_advise(cli, successor);
     }
-    if (exit_status == EXIT_DONE && !flags.force) {
-        exit_status = wait_for(cli, successor);
-    }
     if (exit_status != EXIT_DONE) {
         return exit_status;
     }
-    return change(cli, flags, edits, edits_left(&peers, old, new, edits));
+    const size_t count = edits_left(&peers, old, new, edits);
+    return flags.force ? change(cli, flags, edits, count)
+                       : promote_when_ready(cli, successor, edits, count);
 }
 
 static enum exit_status choose_replacement(struct cli *cli, struct flags flags,
