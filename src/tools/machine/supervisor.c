@@ -320,11 +320,11 @@ static void on_exit_of(struct supervisor *supervisor, unsigned shard, int how)
     }
     if (child->exit_status != 0 || !supervisor->is_stopping) {
         machine_log(supervisor->machine, shard,
-                    child->exit_status != 0 ? KVAPP_LOG_ERROR : KVAPP_LOG_WARN, "the server %s%s%s",
+                    child->exit_status != 0 ? KVAPP_LOG_ERROR : KVAPP_LOG_INFO, "the server %s%s%s",
                     has_crashed ? "was " : "", child->status,
                     supervisor->is_stopping ? ""
-                    : has_crashed           ? "; restarting it"
-                                            : "; a reload (SIGHUP) starts it again");
+                    : has_crashed ? "; restarting it"
+                                  : "; while it is a member, a reload (SIGHUP) starts it again");
     }
 }
 
