@@ -178,10 +178,8 @@ def the_manual_upgrades_backs_up_and_restores_a_cluster_from_init(env: Environme
                         "a backup")[0]
     shutil.copy(backup, machine.folder + "/srv/monday.kvapp")
 
-    paste("systemctl stop kvapp-backup kvapp", f"mv {DATA} old", "kvapp init --restore db1",
-          f"cp -p {FILES}/server-1.conf kvapp.conf")
-    install, start = root_commands_of("DEPLOYING.md", "Debian package")
-    paste(install, *root_commands_of("BACKUP.md", "Restoring a backup"), start)
+    paste("systemctl stop kvapp-backup kvapp", f"mv {DATA} old")
+    paste(*root_commands_of("BACKUP.md", "Restoring a backup"), "systemctl start kvapp")
     expect_equal(paste("kvapp client get planet"), "mars", "the key after the restore")
     machine.run("systemctl", "disable", "--now", "kvapp", "kvapp-backup")
     without_kvapp()
