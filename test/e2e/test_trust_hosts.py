@@ -173,7 +173,7 @@ def a_lost_administrators_machine_is_replaced(env: Environment) -> None:
         site.paste("kvapp cert --dir ~/.config/kvapp/certs --user shop --user app")
         wait_for_new_certificates(site, old)
         load = Load(site, site.tls("shop"))
-        expect("Revoked 3 keys" in site.paste(revoke), "the machines' old keys")
+        expect("Revoked 4 keys" in site.paste(revoke), "the old keys of the machines and the CA")
         expect_locked_out(site, machine_key)
         opened = connect_everywhere(site, tls_of(site, stolen))
         site.paste(drop)
@@ -187,6 +187,20 @@ def a_lost_administrators_machine_is_replaced(env: Environment) -> None:
         site.join(site.paste("kvapp client member add db4"))
         site.wait_for_voters([1, 2, 3, 4])
         expect_equal(refusals(site, "db4"), before, "the refusals of a new server")
+
+
+@case(timeout=180)
+def a_new_ca_signs_no_key_that_only_the_lost_one_vouches_for(env: Environment) -> None:
+    """Whoever has the lost CA's key can report any key as that of a machine."""
+    with site_of(env, PROTECTIONS) as site:
+        old = {host: certificate_of(site, host) for host in ("db1", "db2")}
+        shutil.rmtree(site.directory)
+        output = site.paste(commands_of("SECURITY.md", "A lost administrator's machine")[0])
+        site.install("\n".join(line for line in output.splitlines() if "db3" not in line))
+        wait_for_new_certificates(site, old)
+        output = site.paste("kvapp cert --renew")
+        expect(re.search(r"db3:8080 +kept +is from a CA that is revoked", output), "db3", output)
+        expect(not re.search(r"db[12]:8080 +kept", output), "the others are trusted", output)
 
 
 @case(timeout=180)

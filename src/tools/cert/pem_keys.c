@@ -109,14 +109,18 @@ void pem_put_key(struct slice text, struct buf *out)
     ERR_clear_error();
 }
 
-X509 *pem_find_signed(struct slice text, struct slice authorities)
+X509 *pem_find_signed(struct slice text, struct slice authorities, struct slice revoked)
 {
     STACK_OF(X509) *holders = read_all(text, PEM_HOLDERS);
     STACK_OF(X509) *issuers = read_all(authorities, PEM_AUTHORITIES);
     X509 *found = NULL;
     for (int i = 0; i < sk_X509_num(issuers) && sk_X509_num(holders) > 0 && found == NULL; i++) {
-        EVP_PKEY *key = X509_get0_pubkey(sk_X509_value(issuers, i));
-        found = X509_verify(sk_X509_value(holders, 0), key) == 1 ? sk_X509_shift(holders) : NULL;
+        X509 *issuer = sk_X509_value(issuers, i);
+        const struct key_hash key = tls_key_of(issuer);
+        if (!key_set_has(revoked, key_hash_slice(&key)) &&
+            X509_verify(sk_X509_value(holders, 0), X509_get0_pubkey(issuer)) == 1) {
+            found = sk_X509_shift(holders);
+        }
     }
     free_all(holders);
     free_all(issuers);

@@ -25,8 +25,8 @@ void pem_put_certificates(struct slice text, enum pem_kind kind, struct buf *out
 void pem_put_key(struct slice text, struct buf *out);
 
 /* Returns the first certificate that is no CA's, if one of the `authorities` has signed it, even if
- * it has expired. Otherwise returns NULL. The caller frees it. */
-X509 *pem_find_signed(struct slice text, struct slice authorities);
+ * it has expired. CAs with a key in the set `revoked` do not count. The caller frees the result. */
+X509 *pem_find_signed(struct slice text, struct slice authorities, struct slice revoked);
 
 /* Appends the contents of a memory BIO, and frees it. */
 void pem_take_output(BIO *output, struct buf *out);

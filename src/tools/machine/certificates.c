@@ -42,7 +42,7 @@ void machine_take_blocks(struct machine *machine)
 
 static bool is_signed(struct slice certificate, struct slice authorities)
 {
-    X509 *found = pem_find_signed(certificate, authorities);
+    X509 *found = pem_find_signed(certificate, authorities, slice_of(NULL, 0));
     X509_free(found);
     return found != NULL;
 }

@@ -218,14 +218,15 @@ static int write_machine(struct handover *handover, struct cluster_directory *di
     return cluster_directory_write_machine(directory, server, options, slice_of(NULL, 0));
 }
 
-/* The lost directory had the machines' keys. Unless they are revoked, the new CA would sign those
- * of machines that install no new one. */
-static int list_old_keys(const struct handover *handover, struct cluster_directory *directory)
+/* The lost directory had the keys of the machines and of the CA. Unless they are revoked, the new
+ * CA would sign them, or any key that a thief reports as a machine's. */
+static int list_old_keys(struct handover *handover, struct cluster_directory *directory)
 {
     char path[CLUSTER_FILE_SIZE];
     struct certificate_directory *errors = &directory->signer.directory;
     struct revoked_file file;
     cluster_directory_admin_path(directory, path);
+    pem_add_keys(slice_of_string(handover->authorities), PEM_AUTHORITIES, &handover->keys);
     const int err =
         revoked_file_open(&file, path) && revoked_file_add(&file, buf_slice(&handover->keys))
             ? 0

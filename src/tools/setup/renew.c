@@ -7,6 +7,7 @@
 #include "tools/cert/pem_keys.h"
 #include "tools/common/cli.h"
 #include "tools/common/exit_status.h"
+#include "tools/setup/revoked_file.h"
 #include "tools/shell/machines.h"
 
 #include <limits.h>
@@ -117,6 +118,7 @@ struct renewal {
     struct cluster_directory directory;
     struct kvapp_client *client;
     struct buf authorities; /* those of ca.pem */
+    struct revoked_file revoked;
     struct buf description;
     size_t change_count;              /* in the cluster */
     bool has_machines;                /* The cluster describes some. */
@@ -170,16 +172,17 @@ static bool note_change(struct renewal *renewal, int status)
 }
 
 /* A machine without a recorded certificate has one from the operator's own CA. */
-static void renew_machine(struct renewal *renewal, const struct machine_record *record,
-                          struct slice trusted)
+static void renew_machine(struct renewal *renewal, const struct machine_record *record)
 {
     char host[ADDRESS_SIZE_MAX];
     struct buf renewed = {0};
     struct signer *signer = &renewal->directory.signer;
-    X509 *old = pem_find_signed(record->certificate, trusted);
+    X509 *old = pem_find_signed(record->certificate, buf_slice(&renewal->authorities),
+                                buf_slice(&renewal->revoked.keys));
     address_host(record->name, host);
     if (old == NULL && record->certificate.size > 0) {
-        (void)printf("%-34s  kept     is from a CA that ca.pem lacks\n", record->name);
+        (void)printf("%-34s  kept     is from a CA that is revoked, or not in ca.pem\n",
+                     record->name);
     } else if (old != NULL && signer_renew_machine(signer, host, old, &renewed) != 0) {
         renewal->error_count += tool_error("cert", EXIT_FAILED, "%s", signer->directory.error) != 0;
     } else if (renewed.size > 0 &&
@@ -253,7 +256,7 @@ static void send_certificates(struct renewal *renewal)
     const size_t before = renewal->change_count;
     for (struct reader items = reader_of(buf_slice(&renewal->description));
          renewal->error_count == 0 && description_next_machine(&items, &record);) {
-        renew_machine(renewal, &record, buf_slice(&renewal->authorities));
+        renew_machine(renewal, &record);
     }
     if (renewal->change_count > before) {
         await_machines(renewal, "use their new certificates");
@@ -307,7 +310,7 @@ static bool is_outdated(struct renewal *renewal, const struct config_file *file)
     config_copy_blocks(buf_slice(&file->text), &blocks);
     pem_put_certificates(buf_slice(&blocks), PEM_AUTHORITIES, &authorities);
     address_host((const char *)cluster_file_address(file).data, host);
-    X509 *old = pem_find_signed(buf_slice(&blocks), buf_slice(&authorities));
+    X509 *old = pem_find_signed(buf_slice(&blocks), buf_slice(&authorities), slice_of(NULL, 0));
     const bool is_due =
         old != NULL &&
         (!slice_equal(buf_slice(&authorities), buf_slice(&renewal->authorities)) ||
@@ -381,6 +384,9 @@ static int renew_cluster(struct renewal *renewal, const struct options *options,
                                               &renewal->authorities) != 0) {
         return tool_error("cert", EXIT_FAILED, "%s", cluster_directory_error(directory));
     }
+    if (!revoked_file_open(&renewal->revoked, admin_path)) {
+        return tool_error("cert", EXIT_FAILED, "%s", renewal->revoked.error);
+    }
     const struct renewed renewed = renew_certificates(&directory->signer, true);
     /* The administrator's next certificate works only once the servers trust its CA. But the
      * present one may have expired, so the first attempt may fail. */
@@ -451,6 +457,7 @@ int renew_main(const struct options *options)
     struct renewal renewal = {0};
     const int exit_status = renew_cluster(&renewal, options, path);
     cluster_directory_done(&renewal.directory);
+    revoked_file_done(&renewal.revoked);
     buf_done(&renewal.authorities);
     buf_done(&renewal.description);
     return exit_status;
