@@ -60,13 +60,13 @@ class Site(Machines):
         self.run("client", "backup", Path(self.env.folder, name))
         return Path(self.env.folder, name)
 
-    def data(self, number: int) -> Path:
+    def data_of(self, number: int) -> Path:
         return self.directory / f"data-server-{number}"
 
     def destroy(self, *numbers: int) -> None:
         for number in numbers:
             self.servers[number].terminate()
-            shutil.rmtree(self.data(number), ignore_errors=True)
+            shutil.rmtree(self.data_of(number), ignore_errors=True)
 
     def restore(self, backup: Path, numbers: list[int], *words: str | int) -> list[str]:
         outputs = [self.run("restore", backup, "--config", self.file(number), *self.words(*words))
@@ -124,7 +124,7 @@ def the_same_machines_return_to_any_earlier_layout(env: Environment) -> None:
     site.destroy(1, 2, 3)
     site.restore(plain, [1, 2, 3])
     site.expect_keys("old")
-    expect(not site.data(3).exists(), "the later machine runs a member")
+    expect(not site.data_of(3).exists(), "the later machine runs a member")
     site.run("client", "shard", "split", "0", site.host(3), "--yes")
     site.expect_keys("old")
     expect_equal([site.text(f"server-{number}.conf") for number in (1, 2, 3)], files, "the files")
@@ -199,7 +199,7 @@ def onto_replaces_a_revoked_machine_whose_key_stays_revoked(env: Environment) ->
     (site.directory / "revoked.txt").unlink()
     site.destroy(1, 2, 3)
     refusal = site.run("restore", backup, "--config", site.file(2), status=1)
-    expect("revoked" in refusal and "--onto" in refusal and not site.data(2).exists(), refusal)
+    expect("revoked" in refusal and "--onto" in refusal and not site.data_of(2).exists(), refusal)
     site.restore(backup, [2, 3], "--onto", 2, 3)
     site.expect_keys("old")
     expect_equal([len(shard) for shard in site.layout()], [2, 2])
@@ -245,7 +245,7 @@ def one_shard_is_replaced_where_it_runs_now(env: Environment) -> None:
         site.servers[1].terminate()
         words[words.index("--shard") + 1] = shard
         site.run(*words, status=1)
-        for path in (site.data(1) / ("shard-1" if shard == "1" else "")).iterdir():
+        for path in (site.data_of(1) / ("shard-1" if shard == "1" else "")).iterdir():
             if path.is_file():
                 path.unlink()
         expect("shard assemble" in site.run(*words), "no next step")
