@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 62b44a8abbff4ee9a268f7b972409fdd5e72a64fa7bbee8f93a5a62763b01539
+# Checksum of the chart: 90d80bb27e84489efeea4b4860a83f8c68509e6529ae35291ccf501367e5b47d
 # To read the generated password: kubectl exec kvapp-0 -- kvapp config password
 ---
 # Source: kvapp/templates/servers.yaml
@@ -18,7 +18,6 @@ spec:
       app.kubernetes.io/name: kvapp
       app.kubernetes.io/instance: "kvapp"
       app.kubernetes.io/component: server
-
 ---
 # Source: kvapp/templates/founding.yaml
 # Only a server with an empty volume uses this option, so changing it restarts no pod.
@@ -32,7 +31,6 @@ metadata:
     app.kubernetes.io/version: 0.9.0
 data:
   founding: automatic
-
 ---
 # Source: kvapp/templates/services.yaml
 # Gives each server a DNS name even before it is ready: servers need each other to become ready.
@@ -84,7 +82,6 @@ spec:
     app.kubernetes.io/instance: kvapp
     app.kubernetes.io/name: kvapp
   type: ClusterIP
-
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: apps/v1
