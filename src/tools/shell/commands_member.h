@@ -4,12 +4,7 @@
 
 #include "tools/shell/commands.h"
 
-struct new_member;
-
 enum exit_status commands_member_run(struct cli *cli, const struct cli_call *call);
-
-/* Does what `member replace` does after new_member_prepare. */
-enum exit_status commands_member_replace(struct cli *cli, struct new_member *new);
 
 /* Parses a node id. Prints an error and returns false if it is invalid. */
 bool commands_member_parse_id(struct cli *cli, struct slice word, uint64_t *ret_id);

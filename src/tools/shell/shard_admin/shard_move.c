@@ -14,7 +14,7 @@
 #include "client/shards.h"
 #include "config/program/clock.h"
 #include "tools/setup/host_list.h"
-#include "tools/shell/commands_member.h"
+#include "tools/shell/member_change.h"
 #include "tools/shell/new_member.h"
 #include "tools/shell/shard_admin/machine_room.h"
 #include "tools/shell/shard_admin/scope.h"
@@ -223,11 +223,11 @@ static enum exit_status replace(struct cli *cli, struct move *move)
         return move->successor->incarnation == 0 ? new_member_advise(cli, &move->new) : EXIT_DONE;
     }
     if (!cli->output.json) {
-        return commands_member_replace(cli, &move->new);
+        return member_replace(cli, (struct change_flags){0}, &move->new);
     }
     cli->output.out = open_memstream(&text, &size);
     CHECK(cli->output.out != NULL);
-    const enum exit_status exit_status = commands_member_replace(cli, &move->new);
+    const enum exit_status exit_status = member_replace(cli, (struct change_flags){0}, &move->new);
     CHECK(fclose(cli->output.out) == 0);
     cli->output.out = out;
     if (exit_status != EXIT_DONE) {
