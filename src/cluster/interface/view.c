@@ -273,6 +273,7 @@ struct space view_space(const struct kvapp_node *node)
         .expiry_us = leads ? disk_full_expiry_us(node) : 0,
         .growth_left = memory_growth_left(&node->memory),
         .system_left = memory_system_left(&node->memory),
+        .capacity = memory_capacity(&node->memory),
     };
 }
 

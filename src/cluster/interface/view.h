@@ -209,6 +209,7 @@ struct space {
     uint64_t expiry_us;   /* leader: when it may next log an expiry, which a full disk delays */
     uint64_t growth_left; /* memory_growth_left */
     uint64_t system_left; /* memory_system_left */
+    uint64_t capacity;    /* memory_capacity: of this server, whatever the others can hold */
 };
 
 struct space view_space(const struct kvapp_node *node);

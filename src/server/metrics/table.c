@@ -508,6 +508,8 @@ static void migration_rows(struct front *front, struct renderer *renderer)
         {"migration_feature_level", .value = view_level(front->node)},
         {"migration_free_memory",
          .value = kv == NULL ? 0 : least(view_space(front->node).growth_left, INT64_MAX)},
+        {"migration_own_capacity",
+         .value = kv == NULL ? 0 : least(view_space(front->node).capacity, INT64_MAX)},
         {"migration_revision", .value = kv == NULL ? 0 : kv_revision(kv)},
     };
     RENDER(renderer, rows);

@@ -73,11 +73,18 @@ struct member_needs member_needs_of(const struct kvapp_reply *info)
 
 struct member_resources {
     struct member_needs needs;
-    uint64_t free_memory;
+    uint64_t capacity; /* for data */
     uint64_t machine_memory;
-    bool has_limit;     /* of its own, so `free_memory` says nothing about the machine */
+    bool has_limit;     /* of its own, so `capacity` says nothing about the machine */
     uint64_t free_disk; /* UINT64_MAX: unknown */
 };
+
+/* Release 0.8 reports only what the smallest member of the shard has free. */
+static uint64_t capacity_of(const struct kvapp_reply *info)
+{
+    return larger(info_number(info, "migration_own_capacity"),
+                  member_needs_of(info).memory + info_number(info, "migration_free_memory"));
+}
 
 static bool ask(struct cli *cli, const char *member, struct member_resources *ret_resources)
 {
@@ -88,7 +95,7 @@ static bool ask(struct cli *cli, const char *member, struct member_resources *re
         const bool knows_disk = info_text(&info, "kvapp_disk_free").size > 0;
         *ret_resources = (struct member_resources){
             .needs = member_needs_of(&info),
-            .free_memory = info_number(&info, "migration_free_memory"),
+            .capacity = capacity_of(&info),
             .machine_memory = info_number(&info, "total_system_memory"),
             .has_limit = info_number(&info, "maxmemory") != 0,
             .free_disk = knows_disk ? info_number(&info, "kvapp_disk_free") : UINT64_MAX,
@@ -136,7 +143,7 @@ static struct machine_room ask_machine(struct cli *cli, const struct shard_direc
             room.largest = larger(room.largest, own.needs.memory);
             room.free_disk = larger(room.free_disk, own.free_disk);
             physical = own.machine_memory - own.machine_memory / 10;
-            capacity += least(own.needs.memory + own.free_memory, physical);
+            capacity += least(own.capacity, physical);
             knows_capacity &= !own.has_limit;
         }
     }
