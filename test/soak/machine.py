@@ -85,6 +85,7 @@ class Machine(Server):
         self.old_state = b""  # the first description that it was seen to have saved
         self.group = ""
         self.memory_mib = 0
+        self.largest_mib = 0  # of its limits so far
         self.peak_mib = 0.0
         self.may_refuse = False  # to start, because the operator has made a mistake
         # By shard. Other threads read it, so each change makes a new dict.
@@ -124,7 +125,7 @@ class Machine(Server):
 
     def set_memory(self, mib: int) -> None:
         set_limit(self.group, mib)
-        self.memory_mib = mib
+        self.memory_mib, self.largest_mib = mib, max(mib, self.largest_mib)
 
     def start(self, *more: str, **how: Any) -> None:
         super().start(*more, **how)

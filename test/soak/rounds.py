@@ -168,6 +168,6 @@ def run_round(plan: Plan, options: argparse.Namespace) -> Result:
                 this_round.run()
         finally:
             this_round.end()
-        return Result(site.timeline, [(one.peak_mib, one.memory_mib) for one in site.machines
+        return Result(site.timeline, [(one.peak_mib, one.largest_mib) for one in site.machines
                                       if one.process],
                       {one.id: one.log() for one in site.machines})
