@@ -1,7 +1,7 @@
 # One page for each row of src/config/subcommand_table.c; the program complains if one is missing.
 man_pages = ['kvapp.1', 'kvapp.conf.5']
 foreach name : [
-    'server', 'client', 'console', 'init', 'config', 'cert', 'migrate', 'import', 'export', 'bench',
+    'server', 'client', 'console', 'init', 'join', 'config', 'cert', 'migrate', 'import', 'export', 'bench',
     'sim', 'inspect', 'verify', 'restore', 'rewind', 'undo', 'recover', 'reset-admin',
 ]
     man_pages += 'kvapp-@0@.1'.format(name)
