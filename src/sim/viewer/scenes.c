@@ -203,7 +203,7 @@ static const struct scene_step free_play[] = {
 static const struct scene scenes[] = {
     {"election", "An election", "How do servers elect a leader, and replace it?", 17, 3,
      STEPS(election)},
-    {"split-vote", "A split vote", "What if two servers become candidates at the same time?", 24, 5,
+    {"split-vote", "A split vote", "What if two servers become candidates at the same time?", 60, 5,
      STEPS(split_vote)},
     {"cut-off", "A partitioned leader", "Why does a leader need a majority to commit?", 1, 3,
      STEPS(cut_off)},
