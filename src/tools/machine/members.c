@@ -186,6 +186,7 @@ static bool delete_files(const char *path)
         return false;
     }
     const int directory = dirfd(listing);
+    CHECK(directory >= 0);
     const int lock = openat(directory, "LOCK", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     bool is_deleted = lock >= 0 && flock(lock, LOCK_EX | LOCK_NB) == 0;
     for (const struct dirent *entry; is_deleted && (entry = readdir(listing)) != NULL;) {

@@ -554,7 +554,7 @@ int supervisor_run(const struct options *options, struct machine *machine)
         .process = getpid(),
         .watchdog = service_watchdog_read(SERVICE_SYSTEMD),
     };
-    machine->options = &supervisor.options;
+    supervisor.machine->options = &supervisor.options;
     if (supervisor.shares == MAP_FAILED || !open_signals(&supervisor)) {
         machine_log(machine, SHARDS_MAX, KVAPP_LOG_ERROR, "cannot supervise: %s", strerror(errno));
         machine_free(machine);

@@ -208,7 +208,7 @@ int reset_admin_main(const struct options *options)
     const unsigned shard = choose_shard(machine);
     int exit_status = EXIT_FAILED;
     if (shard == SHARDS_MAX) {
-        (void)tool_error(tool, exit_status,
+        (void)tool_error(tool, EXIT_FAILED,
                          "this machine has only witnesses, or no member; run the command on a "
                          "machine with a data member");
     } else {

@@ -286,14 +286,14 @@ int handover_import(const struct options *options, const char *path)
     int exit_status = EXIT_USAGE;
     if (options->argument_count > 0 || options_given(options, OPTION_RESTORE) ||
         options_given(options, OPTION_SHARDS) || !read_input(&handover)) {
-        (void)tool_error("init", exit_status,
+        (void)tool_error("init", EXIT_USAGE,
                          "--recover takes no servers, and reads the output of a server: `ssh db1 "
                          "kvapp reset-admin --config kvapp.conf --export | kvapp init --recover`");
     } else if (cluster_directory_init(
                    directory, path, (uint32_t)options_number(options, OPTION_DAYS),
                    options_given(options, OPTION_NAMES) ? options_string(options, OPTION_NAMES)
                                                         : handover.names) != 0) {
-        (void)tool_error("init", exit_status, "%s", cluster_directory_error(directory));
+        (void)tool_error("init", EXIT_USAGE, "%s", cluster_directory_error(directory));
     } else {
         exit_status = recover(&handover, directory);
     }
