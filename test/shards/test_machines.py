@@ -169,6 +169,22 @@ def a_removal_deletes_only_the_data_of_that_member(env: Environment) -> None:
     machines.expect_all("first")
 
 
+@case(timeout=120)
+def a_member_that_cannot_start_is_replaced_on_its_machine(env: Environment) -> None:
+    machines = without_shards(env, 3)
+    machines.await_reports(3)
+    machine = machines.servers[3]
+    machine.terminate(WAIT_S)
+    for path in (machines.data(3) / "VOTE", *machines.data(3).glob("log-*")):
+        path.unlink()
+    done = env.run("server", "--config", str(machines.file(3)), environment=machines.variables,
+                   timeout=WAIT_S)
+    expect_equal(done.returncode, 1, "the exit status while the member is not replaced")
+    machines.run("client", "member", "replace", "3", machines.host(3))
+    machine.start(environment=machines.variables)
+    machines.await_voters(None, [1, 2, 4])
+
+
 def expect_kept(machines: Machines, number: int, shards: list[int], directory: Path) -> None:
     time.sleep(ROUNDS_S)
     machines.await_shards(number, shards)

@@ -39,6 +39,7 @@
 enum {
     RESTART_US = 1000 * 1000,    /* as RestartSec= in the packaged unit */
     ABORT_US = 10 * 1000 * 1000, /* for a hung server to react to SIGABRT */
+    ASK_US = 2 * 1000 * 1000,    /* for the agent to ask a leader for the first time */
     STATUS_SIZE = 200,
     MESSAGE_SIZE = 1024,
     AGENT = SHARDS_MAX, /* its place among the children */
@@ -70,6 +71,7 @@ struct supervisor {
     sigset_t old_mask;
     struct service_watchdog watchdog;
     struct child children[SHARDS_MAX + 1];
+    uint64_t asking_us; /* until then, the agent may replace members that cannot start; or 0 */
     bool is_ready;
     bool is_stopping;
     bool is_reloading;
@@ -481,6 +483,8 @@ static uint64_t run_timers(struct supervisor *supervisor)
     service_watchdog_feed(&supervisor->watchdog, SERVICE_SYSTEMD, now_us());
     uint64_t next_us =
         supervisor->watchdog.timeout_us == 0 ? UINT64_MAX : supervisor->watchdog.next_us;
+    supervisor->asking_us = supervisor->asking_us > now_us() ? supervisor->asking_us : 0;
+    next_us = supervisor->asking_us == 0 ? next_us : least(next_us, supervisor->asking_us);
     for (unsigned shard = 0; shard <= AGENT; shard++) {
         const struct child *child = &supervisor->children[shard];
         if (child->restart_us != 0 && child->restart_us <= now_us()) {
@@ -524,8 +528,9 @@ static int exit_status_of(const struct supervisor *supervisor)
         }
         highest = child->exit_status > highest ? child->exit_status : highest;
     }
-    return highest == 0 && supervisor->machine->is_enrolled && !supervisor->is_stopping ? -1
-                                                                                        : highest;
+    const bool waits = supervisor->machine->is_enrolled && !supervisor->is_stopping &&
+                       (highest == 0 || supervisor->asking_us != 0);
+    return waits ? -1 : highest;
 }
 
 static bool open_signals(struct supervisor *supervisor)
@@ -552,6 +557,7 @@ int supervisor_run(const struct options *options, struct machine *machine)
         .shares = mmap(NULL, SHARDS_MAX * sizeof(struct io_share), PROT_READ | PROT_WRITE,
                        MAP_SHARED | MAP_ANONYMOUS, -1, 0),
         .process = getpid(),
+        .asking_us = now_us() + ASK_US,
         .watchdog = service_watchdog_read(SERVICE_SYSTEMD),
     };
     supervisor.machine->options = &supervisor.options;
