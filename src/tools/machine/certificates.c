@@ -2,9 +2,14 @@
 #include "tools/machine/machine.h"
 
 #include "base/hash.h"
+#include "config/program/clock.h"
 #include "config/program/config_save.h"
 #include "tools/cert/pem_keys.h"
 #include "wire/peer_frames/assignment.h"
+
+/* The servers read the bundle well within this time, and a rotation's steps 1 and 3 are further
+ * apart. */
+static const uint64_t settling_ns = 8 * 1000000000ULL;
 
 bool machine_has_embedded_certificate(const struct machine *machine)
 {
@@ -55,7 +60,8 @@ static bool have_same_key(struct slice one, struct slice other)
 }
 
 /* A running server refuses a certificate from a CA that it has never trusted, because its peers
- * might not know that CA. This machine has missed that step of a rotation. */
+ * might not know that CA. This machine has missed that step of a rotation, or has got it
+ * only a moment before the last one. */
 static void restart_members(struct machine *machine)
 {
     machine_log(machine, SHARDS_MAX, KVAPP_LOG_INFO,
@@ -63,6 +69,17 @@ static void restart_members(struct machine *machine)
     for (size_t shard = 0; shard < SHARDS_MAX; shard++) {
         machine->members[shard].generation = ++machine->generation;
     }
+}
+
+/* Call this before the CAs change. Returns those that the servers are sure to have read. */
+static struct slice settle_authorities(struct machine *machine)
+{
+    const uint64_t now_ns = clock_now_ns();
+    if (now_ns >= machine->settles_ns) {
+        replace(&machine->settled_authorities, buf_slice(&machine->authorities));
+    }
+    machine->settles_ns = now_ns + settling_ns;
+    return buf_slice(&machine->settled_authorities);
 }
 
 /* After a restore from an older backup, the cluster's CAs may not fit the machine's certificate.
@@ -87,7 +104,7 @@ void machine_take_certificates(struct machine *machine, const struct assignment_
     if (!have_same_key(certificate, present) || (!takes_both && !is_trusted)) {
         return;
     }
-    if (!is_trusted) {
+    if (takes_both && !is_signed(certificate, settle_authorities(machine))) {
         restart_members(machine);
     }
     if (takes_both) {

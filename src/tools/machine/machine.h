@@ -38,6 +38,8 @@ struct machine {
     bool is_enrolled;
     char name[ADDRESS_SIZE_MAX];
     char bundle_path[PATH_MAX];
+    struct buf settled_authorities; /* what its servers have read, until `settles_ns` */
+    uint64_t settles_ns;
 
     /* ---- the saved state ---- */
     uint64_t cluster_digest; /* These four show whether parts of the file have changed since. */

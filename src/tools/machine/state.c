@@ -351,6 +351,7 @@ void machine_free(struct machine *machine)
         config_file_free(machine->file);
         buf_done(&machine->certificate);
         buf_done(&machine->authorities);
+        buf_done(&machine->settled_authorities);
         buf_done(&machine->machine_keys);
         buf_done(&machine->revoked);
         free(machine);
