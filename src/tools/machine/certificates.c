@@ -66,6 +66,7 @@ static void restart_members(struct machine *machine)
 {
     machine_log(machine, SHARDS_MAX, KVAPP_LOG_INFO,
                 "the CA was rotated while this machine was away: restarting its servers");
+    machine->settles_ns = 0;
     for (size_t shard = 0; shard < SHARDS_MAX; shard++) {
         machine->members[shard].generation = ++machine->generation;
     }
