@@ -12,6 +12,7 @@ import socket
 import ssl
 import sys
 import threading
+import time
 from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -193,11 +194,13 @@ def a_lost_administrators_machine_is_replaced(env: Environment) -> None:
 def a_new_ca_signs_no_key_that_only_the_lost_one_vouches_for(env: Environment) -> None:
     """Whoever has the lost CA's key can report any key as that of a machine."""
     with site_of(env, PROTECTIONS) as site:
-        old = {host: certificate_of(site, host) for host in ("db1", "db2")}
-        shutil.rmtree(site.directory)
-        output = site.paste(commands_of("SECURITY.md", "A lost administrator's machine")[0])
-        site.install("\n".join(line for line in output.splitlines() if "db3" not in line))
+        old = {host: certificate_of(site, host) for host in site.running()}
+        site.paste("mv ~/.config/kvapp ~/stolen")
+        site.install(site.paste(commands_of("SECURITY.md", "A lost administrator's machine")[0]))
+        site.paste("kvapp cert --dir ~/.config/kvapp/certs --user app")
         wait_for_new_certificates(site, old)
+        site.paste("ssh db3 kvapp cert --install kvapp.conf < ~/stolen/server-3.conf")
+        time.sleep(2)  # An agent reports twice a second.
         output = site.paste("kvapp cert --renew")
         expect(re.search(r"db3:8080 +kept +is from a CA that is revoked", output), "db3", output)
         expect(not re.search(r"db[12]:8080 +kept", output), "the others are trusted", output)
