@@ -12,6 +12,8 @@ from tap import expect_equal, wait_until
 
 
 def call(*words, status=0, **options):
+    options.setdefault("env", {name: value for name, value in os.environ.items()
+                               if not name.startswith("KVAPP_")})
     done = subprocess.run(words, check=False, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT, timeout=3000, **options)
     text = done.stdout.decode("utf-8", "replace")
