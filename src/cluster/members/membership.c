@@ -45,17 +45,17 @@ static int explain_unreadable(const char *what, uint64_t index, int err, char *e
 }
 
 /* Until the log has a membership, the command line must name the same initial members as at the
- * first start. */
+ * first start. A server that has joined has none, so its list only says where to find the others.
+ */
 static int check_list(const struct node_config *config, const struct storage_recovered *restored,
                       const struct raft_membership *initial_members, char *error, size_t error_size)
 {
-    const bool joined = config->replace_lost && initial_members->count == 0;
+    const bool joined = initial_members->count == 0;
     if (config->list_hash == 0 || config->list_hash == membership_hash(initial_members) || joined) {
         return 0;
     }
     struct buf text = {0};
-    buf_print(&text, "%s was created %s", restored->path,
-              initial_members->count == 0 ? "to join another cluster" : "for the cluster ");
+    buf_print(&text, "%s was created for the cluster ", restored->path);
     for (size_t i = 0; i < initial_members->count; i++) {
         const struct raft_member *member = &initial_members->members[i];
         buf_print(&text, "%s%" PRIu64 "=%s", i == 0 ? "" : ",", member->id, member->address);
