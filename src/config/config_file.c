@@ -36,7 +36,9 @@ __attribute__((format(printf, 3, 4))) static void reject(struct config_parser *p
     (void)vsnprintf(sentence, sizeof sentence, format, arguments);
     va_end(arguments);
     parser->mistake_count++;
-    parser->mistake(parser->context, line, sentence);
+    if (parser->mistake != NULL) {
+        parser->mistake(parser->context, line, sentence);
+    }
 }
 
 /* ---- names ---- */

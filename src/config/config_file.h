@@ -71,7 +71,7 @@ size_t config_file_read(const char *path, config_mistake_fn mistake, void *conte
 size_t config_file_read_first(const char *path, char *error, size_t error_size,
                               struct config_file **ret_file);
 
-/* Like config_file_read, but takes the contents of the file. */
+/* Like config_file_read, but takes the contents of the file. `mistake` may be NULL. */
 size_t config_file_parse(const char *path, struct slice bytes, config_mistake_fn mistake,
                          void *context, struct config_file **ret_file);
 

@@ -129,13 +129,6 @@ int options_select_shard(struct options *options, unsigned shard, char *error, s
     return 0;
 }
 
-static void ignore_mistake(void *context, size_t line, const char *sentence)
-{
-    (void)context;
-    (void)line;
-    (void)sentence;
-}
-
 void options_copy(const struct options *options, struct options *ret_options)
 {
     const struct config_file *whole = options->file;
@@ -145,7 +138,7 @@ void options_copy(const struct options *options, struct options *ret_options)
     for (size_t i = 0; i < options->argument_count; i++) {
         copy.arguments[i] = options->arguments[i];
     }
-    (void)config_file_parse(whole->path, buf_slice(&whole->text), ignore_mistake, NULL, &copy.file);
+    (void)config_file_parse(whole->path, buf_slice(&whole->text), NULL, NULL, &copy.file);
     copy.file->is_public = whole->is_public;
     /* The original has the same warnings. */
     struct option_texts repeated = {.warnings = copy.file->texts.warnings};

@@ -538,7 +538,7 @@ int options_parse(const struct slice *words, size_t count, environment_fn enviro
                             .error_size = error_size};
     options.arguments = memory_new(count, sizeof *options.arguments);
     set_defaults(&parser);
-    int err = parser_read_environment(&parser, environment, context);
+    int err = environment == NULL ? 0 : parser_read_environment(&parser, environment, context);
     if (err == 0) {
         err = read_words(&parser, words, count, find_first_word(words, count));
     }

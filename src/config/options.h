@@ -92,7 +92,7 @@ const struct subcommand *options_subcommand(const struct slice *words, size_t co
  * Parses the command line without the program's name. The first word that is not an option is the
  * subcommand. Options may be anywhere before a word "--". A zero byte must follow each word.
  * Without a known subcommand, it returns 0 with `subcommand` NULL and sets only OPTION_HELP and
- * OPTION_VERSION.
+ * OPTION_VERSION. If `environment` is NULL, it reads no variables.
  *
  * Returns 0, or KV_ERR_INVALID with a message for the user in `error`. After an error there is
  * nothing to release, and options_subcommand finds the subcommand.

@@ -198,11 +198,6 @@ bool machine_list_members(const struct machine *machine, struct buf *out)
     return machine->contacts[0].count > 0;
 }
 
-static const char *no_environment(void *, const char *)
-{
-    return NULL;
-}
-
 static void replace_line(struct options *options, enum option_id id, const char *text)
 {
     if (options->values[id].source <= OPTION_FROM_FILE) {
@@ -220,7 +215,7 @@ void machine_guide_client(struct options *options)
     const struct slice word = slice_of_string("server");
     char error[OPTIONS_ERROR_SIZE];
     struct options server;
-    CHECK(options_parse(&word, 1, no_environment, NULL, &server, error, sizeof error) == 0);
+    CHECK(options_parse(&word, 1, NULL, NULL, &server, error, sizeof error) == 0);
     options_use_file(&server, options->file);
     server.file = options->file;
     struct machine *machine = machine_load(&server);

@@ -316,10 +316,6 @@ static struct machine *continue_from(struct machine *first)
     return saved;
 }
 
-static void ignore_mistake(void *, size_t, const char *)
-{
-}
-
 struct machine *machine_load(const struct options *options)
 {
     const struct config_file *file = options->file;
@@ -329,8 +325,7 @@ struct machine *machine_load(const struct options *options)
     char path[PATH_SIZE];
     struct machine *machine = memory_new(1, sizeof *machine);
     machine->options = options;
-    (void)config_file_parse(file->path, buf_slice(&file->text), ignore_mistake, NULL,
-                            &machine->file);
+    (void)config_file_parse(file->path, buf_slice(&file->text), NULL, NULL, &machine->file);
     (void)snprintf(machine->bundle_path, sizeof machine->bundle_path, "%s.pem", file->path);
     read_file(machine);
     name_state(machine, SHARDS_MAX, path);

@@ -447,10 +447,6 @@ bool layout_save(struct layout *layout)
 
 /* ---- options ---- */
 
-static void ignore_mistake(void *, size_t, const char *)
-{
-}
-
 /* A witness may have less memory, and no port for etcd. */
 static struct slice recorded_options(const struct layout *layout)
 {
@@ -489,7 +485,7 @@ void layout_add_options(const struct layout *layout)
     struct config_change changes[OPTION_COUNT];
     struct buf names = {0};
     size_t count = 0;
-    (void)config_file_parse(file->path, recorded_options(layout), ignore_mistake, NULL, &recorded);
+    (void)config_file_parse(file->path, recorded_options(layout), NULL, NULL, &recorded);
     for (enum option_id id = 0; id < OPTION_COUNT && recorded != NULL; id++) {
         const struct config_setting *setting = &recorded->settings[id];
         if (setting->line != 0 && !setting->is_wrong && file->settings[id].line == 0 &&

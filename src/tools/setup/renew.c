@@ -151,13 +151,6 @@ static bool refresh(struct renewal *renewal, const char *path)
     return failure == NULL;
 }
 
-static const char *no_environment(void *context, const char *name)
-{
-    (void)context;
-    (void)name;
-    return NULL;
-}
-
 /* Returns whether the request has succeeded. A shard that is down gets the change later. */
 static bool note_change(struct renewal *renewal, int status)
 {
@@ -272,7 +265,7 @@ static void update_cluster(struct renewal *renewal, const char *admin_path, enum
     char error[OPTIONS_ERROR_SIZE];
     struct options options;
     struct cli_connection connection;
-    if (options_parse(words, 3, no_environment, NULL, &options, error, sizeof error) != 0) {
+    if (options_parse(words, 3, NULL, NULL, &options, error, sizeof error) != 0) {
         renewal->error_count += tool_error("cert", EXIT_FAILED, "%s", error) != 0;
         return;
     }
