@@ -122,6 +122,13 @@ unsigned config_file_next_shard(const struct config_file *file, unsigned from);
 const struct config_setting *config_file_setting(const struct config_file *file, unsigned shard,
                                                  enum option_id id);
 
+/* Returns the text of that setting, or NULL if the file lacks it. */
+static inline const char *config_file_text(const struct config_file *file, unsigned shard,
+                                           enum option_id id)
+{
+    return (const char *)config_file_setting(file, shard, id)->text.data;
+}
+
 /* Whether an existing section names its own data directory. Otherwise the shard uses the
  * subdirectory shard-N of the common one. */
 bool config_file_has_own_data_dir(const struct config_file *file, unsigned shard);

@@ -242,13 +242,13 @@ static void choose_server(struct agent *agent, unsigned shard, char ret_address[
         addresses[count++] = machine->contacts[shard].at[i].address;
     }
     if (machine_has_seeds(machine) && config_file_setting(file, shard, OPTION_JOIN)->line != 0) {
-        addresses[count++] = (const char *)config_file_setting(file, shard, OPTION_JOIN)->text.data;
+        addresses[count++] = config_file_text(file, shard, OPTION_JOIN);
     }
     if (machine_runs(machine, shard) && own->is_witness) {
         addresses[count++] = own->address; /* `kvapp recover` makes it a data member. */
     }
     const char *address = poll->turn < count ? addresses[poll->turn] : NULL;
-    const char *seeds = (const char *)config_file_setting(file, shard, OPTION_CLUSTER)->text.data;
+    const char *seeds = config_file_text(file, shard, OPTION_CLUSTER);
     struct address_walk walk = {.text = seeds};
     for (size_t at = count; at <= poll->turn && seeds != NULL && machine_has_seeds(machine) &&
                             (shard == 0 || own->id != 0);

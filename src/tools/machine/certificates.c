@@ -23,12 +23,6 @@ bool machine_has_embedded_certificate(const struct machine *machine)
            values[OPTION_TLS_CA].source <= OPTION_FROM_FILE;
 }
 
-static void replace(struct buf *buf, struct slice bytes)
-{
-    buf_clear(buf);
-    buf_append_slice(buf, bytes);
-}
-
 void machine_take_blocks(struct machine *machine)
 {
     struct buf blocks = {0};
@@ -77,7 +71,7 @@ static struct slice settle_authorities(struct machine *machine)
 {
     const uint64_t now_ns = clock_now_ns();
     if (now_ns >= machine->settles_ns) {
-        replace(&machine->settled_authorities, buf_slice(&machine->authorities));
+        buf_set(&machine->settled_authorities, buf_slice(&machine->authorities));
     }
     machine->settles_ns = now_ns + settling_ns;
     return buf_slice(&machine->settled_authorities);
@@ -89,7 +83,7 @@ void machine_take_certificates(struct machine *machine, const struct assignment_
 {
     (void)key_set_add(&machine->revoked, response->revoked);
     if (response->index != 0) {
-        replace(&machine->machine_keys, response->machine_keys);
+        buf_set(&machine->machine_keys, response->machine_keys);
     }
     const bool has_certificate = response->certificate_version > machine->certificate_version;
     const bool has_authorities = response->authorities.version > machine->authorities_version;
@@ -110,11 +104,11 @@ void machine_take_certificates(struct machine *machine, const struct assignment_
     }
     if (takes_both) {
         machine->authorities_version = response->authorities.version;
-        replace(&machine->authorities, response->authorities.certificates);
+        buf_set(&machine->authorities, response->authorities.certificates);
     }
     if (has_certificate) {
         machine->certificate_version = response->certificate_version;
-        replace(&machine->certificate, certificate);
+        buf_set(&machine->certificate, certificate);
     }
 }
 

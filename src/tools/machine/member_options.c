@@ -95,8 +95,7 @@ const char *machine_first_port(const struct machine *machine, enum option_id id)
     const struct config_file *file = machine->file;
     return machine->options->values[id].source > OPTION_FROM_FILE
                ? options_string(machine->options, id)
-               : (const char *)config_file_setting(file, config_file_next_shard(file, 0), id)
-                     ->text.data;
+               : config_file_text(file, config_file_next_shard(file, 0), id);
 }
 
 static void assign_ports(const struct machine *machine, const struct placement *own,

@@ -106,18 +106,13 @@ void machine_encode(const struct machine *machine, struct buf *out)
 
 /* ---- the first state, from the file ---- */
 
-static const char *text_in(const struct config_file *file, unsigned shard, enum option_id id)
-{
-    return (const char *)config_file_setting(file, shard, id)->text.data;
-}
-
 /* A file names a member by its id, by its address, or by both. */
 static void read_member(const struct config_file *file, unsigned shard,
                         struct machine_member *member)
 {
     char error[OPTIONS_ERROR_SIZE];
-    const char *bind = text_in(file, shard, OPTION_BIND);
-    const char *cluster = text_in(file, shard, OPTION_CLUSTER);
+    const char *bind = config_file_text(file, shard, OPTION_BIND);
+    const char *cluster = config_file_text(file, shard, OPTION_CLUSTER);
     const uint64_t id = config_file_setting(file, shard, OPTION_NODE_ID)->number;
     struct address_list listed = {0};
     if (cluster != NULL) {
@@ -157,7 +152,7 @@ static void read_file(struct machine *machine)
     static const enum option_id of_member[] = {OPTION_NODE_ID, OPTION_BIND, OPTION_CLUSTER,
                                                OPTION_JOIN};
     const struct config_file *file = machine->file;
-    const char *name = text_in(file, CONFIG_COMMON, OPTION_MACHINE);
+    const char *name = config_file_text(file, CONFIG_COMMON, OPTION_MACHINE);
     const bool has_one =
         !config_file_has_sections(file) &&
         (file->settings[OPTION_BIND].line != 0 || file->settings[OPTION_NODE_ID].line != 0);
@@ -173,17 +168,19 @@ static void read_file(struct machine *machine)
         name = name != NULL ? name : machine->members[shard].placement.address;
         for (size_t i = 0; i < sizeof of_member / sizeof of_member[0]; i++) {
             machine->members_digest =
-                add_to_digest(machine->members_digest, text_in(file, shard, of_member[i]));
+                add_to_digest(machine->members_digest, config_file_text(file, shard, of_member[i]));
         }
     }
     text_copy(machine->name, sizeof machine->name, slice_of_string(name == NULL ? "" : name));
-    machine->cluster_digest = add_to_digest(0, text_in(file, CONFIG_COMMON, OPTION_INITIAL_ADMIN));
-    machine->onto_digest = add_to_digest(0, text_in(file, CONFIG_COMMON, OPTION_RESTORE_ONTO));
+    machine->cluster_digest =
+        add_to_digest(0, config_file_text(file, CONFIG_COMMON, OPTION_INITIAL_ADMIN));
+    machine->onto_digest =
+        add_to_digest(0, config_file_text(file, CONFIG_COMMON, OPTION_RESTORE_ONTO));
 }
 
 static uint64_t seeds_digest(const struct config_file *file)
 {
-    return add_to_digest(1, text_in(file, CONFIG_COMMON, OPTION_CLUSTER));
+    return add_to_digest(1, config_file_text(file, CONFIG_COMMON, OPTION_CLUSTER));
 }
 
 bool machine_has_seeds(const struct machine *machine)

@@ -79,7 +79,7 @@ static bool find_record(const struct layout *layout, struct machine_record *ret_
 
 static const char *text_in(const struct layout *layout, unsigned shard, enum option_id id)
 {
-    return (const char *)config_file_setting(layout->machine->file, shard, id)->text.data;
+    return config_file_text(layout->machine->file, shard, id);
 }
 
 /* ---- the members in the backup ---- */
@@ -258,10 +258,11 @@ static bool place_one(struct layout *layout, const struct slice *words, size_t c
         host_list_check(hosts.at, hosts.count, offset, layout->error, sizeof layout->error) != 0) {
         return false;
     }
+    const size_t own = find_machine(layout, hosts.at, hosts.count);
     for (size_t i = 0; i < hosts.count; i++) {
         const bool is_witness = address_list_find_address(&witnesses, hosts.at[i].address) != NULL;
         add_member(layout->shards, &hosts.at[i], is_witness ? PLANNED_WITNESS : PLANNED_DATA,
-                   i == find_machine(layout, hosts.at, hosts.count));
+                   i == own);
     }
     return true;
 }

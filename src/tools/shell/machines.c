@@ -25,8 +25,7 @@ int machines_read(struct kvapp_client *client, struct buf *ret_description)
     size_t cursor = 0;
     const int status = kvapp_call(client, &word, 1, &reply);
     if (status == 0 && kvapp_reply_value(&reply, &cursor, &value)) {
-        buf_clear(ret_description);
-        buf_append_slice(ret_description, slice_of(value.bytes, value.size));
+        buf_set(ret_description, slice_of(value.bytes, value.size));
     }
     return status;
 }
