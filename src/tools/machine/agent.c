@@ -367,7 +367,7 @@ static bool has_hint(const struct agent *agent, unsigned shard)
     return agent->shards[shard].hint[0] != '\0';
 }
 
-/* A machine with members says through them what is wrong. */
+/* Only for a machine without members: a server logs its own connection problems. */
 static void complain_of_silence(struct agent *agent)
 {
     bool has_members = false;

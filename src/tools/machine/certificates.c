@@ -7,8 +7,8 @@
 #include "tools/cert/pem_keys.h"
 #include "wire/peer_frames/assignment.h"
 
-/* The servers read the bundle well within this time, and a rotation's steps 1 and 3 are further
- * apart. */
+/* Servers reload their certificates within this time. Steps 1 and 3 of a normal CA rotation take
+ * longer, so they restart nothing. */
 static const uint64_t settling_ns = 8 * 1000000000ULL;
 
 bool machine_has_embedded_certificate(const struct machine *machine)
@@ -53,9 +53,9 @@ static bool have_same_key(struct slice one, struct slice other)
            slice_equal(key_hash_slice(&identities[0].key), key_hash_slice(&identities[1].key));
 }
 
-/* A running server refuses a certificate from a CA that it has never trusted, because its peers
- * might not know that CA. This machine has missed that step of a rotation, or has got it
- * only a moment before the last one. */
+/* A running server refuses a certificate from a CA that it has not loaded before, because its peers
+ * might not know that CA. So it must restart if the CA and the certificate arrive almost together.
+ */
 static void restart_members(struct machine *machine)
 {
     machine_log(machine, SHARDS_MAX, KVAPP_LOG_INFO,

@@ -116,7 +116,7 @@ static void take_member(struct machine *machine, const struct assignment_respons
                                    next.is_of_shard != member->is_of_shard))) {
         next.generation = ++machine->generation;
     } else if (member->placement.cluster_id == response->cluster_id) {
-        next.index = member->index; /* The older index proves as much, and needs no saving. */
+        next.index = member->index; /* so that a newer index alone causes no save */
     }
     *member = next;
 }

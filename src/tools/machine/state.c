@@ -294,7 +294,7 @@ static void take_edits(struct machine *saved, const struct machine *first)
     saved->witness_lines = first->witness_lines;
 }
 
-/* Takes over `first`. */
+/* Returns the saved state and frees `first`, or returns `first` if none is saved. */
 static struct machine *continue_from(struct machine *first)
 {
     struct machine *saved = read_own_state(first, SHARDS_MAX);
@@ -375,8 +375,9 @@ bool machine_can_save(const struct machine *machine, char *error, size_t error_s
                      machine->file->path);
 }
 
-/* The machine's files are replaced by renames, so the mark is a lock on one byte of their
- * directory, which several machines may share. Returns that directory, or -1. */
+/* A running agent locks one byte of the directory with the machine's files. A lock on a file would
+ * be lost when it is replaced, and machines that share the directory use different bytes. Returns
+ * the open directory, or -1. */
 static int open_mark(const struct machine *machine, struct flock *lock)
 {
     char directory[PATH_MAX];

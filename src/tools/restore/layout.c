@@ -101,7 +101,7 @@ static bool ran_here(const struct layout *layout, const struct layout_shard *sha
             host_is_same(address, machine->name) && had_member(layout, 0, machine->name));
 }
 
-/* Its members could never start, and the cluster may need them. */
+/* A revoked machine cannot run its members, so the restored cluster might have no majority. */
 static bool was_revoked(const struct layout *layout, const char *name)
 {
     struct machine_record record;
@@ -430,7 +430,8 @@ bool layout_save(struct layout *layout)
 {
     struct machine *machine = layout->machine;
     struct machine_record record;
-    if (find_record(layout, &record)) { /* They are newer if the saved state is lost. */
+    /* If the machine has lost its state, the backup has newer certificates than its file. */
+    if (find_record(layout, &record)) {
         machine_take_certificates(
             machine, &(struct assignment_response){
                          .certificate_version = record.version,
