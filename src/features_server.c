@@ -3,6 +3,7 @@
 #include "cluster/interface/submit.h"
 #include "cluster/node.h"
 #include "feature_list.h"
+#include "server/connections/front.h"
 #include "server/feature.h"
 #include "store/commands/command_table.h"
 #include "wire/native_frames/frame.h"
@@ -150,6 +151,11 @@ size_t features_list_redis_hooks(const struct redis_hooks *ret_sets[FEATURES_MAX
         }
     }
     return count;
+}
+
+bool route_forwards(const struct client_connection *connection)
+{
+    return connection->front->shards->has_direct_port && !connection->is_direct;
 }
 
 void route_expect_split(struct shards *shards)

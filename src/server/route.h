@@ -20,6 +20,7 @@ struct shards {
     bool is_obstacle_brief;
     /* NULL unless this cluster was assembled. It may be newer than the replicated one. */
     struct shard_directory *directory;
+    bool has_direct_port; /* So the client port serves the keys of all shards. */
     bool lacks_users;     /* Another shard has newer users, or may have. */
     bool checks_slots;    /* the setting check-slots, as of the last turn */
     uint64_t slot_losses; /* how often a split has taken slots from this shard since the start */
@@ -57,6 +58,10 @@ struct route_hooks {
     void (*submit_own)(struct shards *shards, struct request request,
                        const struct command *command);
 };
+
+/* Whether this server passes the connection's requests on to the shards that own their keys.
+ * Otherwise it serves only its own shard, and redirects the client. */
+bool route_forwards(const struct client_connection *connection);
 
 void route_expect_split(struct shards *shards);
 void route_refresh(struct shards *shards);
