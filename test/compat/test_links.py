@@ -1,6 +1,6 @@
 """
 Every page and section of the manual that a message, an alert, a public header or a deployment file
-refers to still exists. links.txt has those of the released versions.
+refers to exists. A release is shipped with its own manual, so only this version's links count.
 """
 
 import os
@@ -16,7 +16,6 @@ from cluster import Environment
 from tap import case, expect, expect_equal, run
 from tidy import anchors
 
-RECORDED = Path(released.HERE, "links.txt").read_text(encoding="utf-8").split()
 SHIPPED = ["src", "include", "monitoring", "deploy", "debian", ":!*.md", ":!debian/*.docs"]
 PAGE = r"((?:docs/[\w/-]+|(?<![\w/])[A-Z-]+)\.md)"
 LINK = re.compile(rf'(?:"([\w ]+)" in )?{PAGE}(?:#([\w-]+)|(?:,|[\w ]* under) "([\w ]+)")?')
@@ -31,11 +30,11 @@ def links_in(line: str) -> set[str]:
     return found
 
 
-def links_of(*commit: str) -> set[str]:
-    """Those of a commit, or of the working tree. Users do not see the comments in src."""
-    lines = released.run("git", "grep", "-I", r"\.md\b", *commit, "--", *SHIPPED, what="git grep")
+def shipped_links() -> set[str]:
+    """Users do not see the comments in src."""
+    lines = released.run("git", "grep", "-I", r"\.md\b", "--", *SHIPPED, what="git grep")
     return {link for line in lines.decode().splitlines()
-            if not re.match(r"(\w+:)?src/[^:]*:( *\* |.*/\* )", line) for link in links_in(line)}
+            if not re.match(r"src/[^:]*:( *\* |.*/\* )", line) for link in links_in(line)}
 
 
 def is_in_manual(link: str) -> bool:
@@ -45,21 +44,12 @@ def is_in_manual(link: str) -> bool:
 
 
 @case()
-def the_links_of_all_releases_and_of_this_version_work(_env: Environment) -> None:
-    expect_equal(sorted(link for link in {*RECORDED, *links_of()} if not is_in_manual(link)), [],
-                 "broken links")
+def the_links_of_this_version_work(_env: Environment) -> None:
+    links = shipped_links()
+    expect("docs/TROUBLESHOOTING.md#no-leader" in links, "an alert's runbook is found", links)
+    expect_equal(sorted(link for link in links if not is_in_manual(link)), [], "broken links")
     expect(not is_in_manual("docs/NOWHERE.md") and not is_in_manual("docs/BACKUP.md#nowhere"),
            "a broken link is noticed")
-
-
-@case()
-def the_links_of_all_releases_are_recorded(_env: Environment) -> None:
-    found: set[str] = set()
-    for release in released.RELEASES:
-        released.check_history(release)
-        found |= links_of(release)
-    expect_equal(sorted(found - set(RECORDED)), [], "links to add to links.txt")
-    expect_equal(sorted(set(RECORDED) - found), [], "recorded links that no release has")
 
 
 run()
