@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 90d80bb27e84489efeea4b4860a83f8c68509e6529ae35291ccf501367e5b47d
+# Checksum of the chart: 0d0946d6be64d1a77d5355ab5898359c86ede9b425dac26bc7567b9c283451dd
 # To read the generated password: kubectl exec kvapp-0 -- kvapp config password
 ---
 # Source: kvapp/templates/servers.yaml

@@ -30,7 +30,7 @@ PAUSE_MAX = 5.0
 def configuration_for(cluster, port):
     """The documented one, with this cluster's addresses."""
     text, count = re.subn(r"bind \S+", "bind %s:%d" % (HOST, port),
-                          program_of("MONITORING.md", "HAProxy"))
+                          program_of("REDIS-CLIENTS.md", "HAProxy"))
     expect_equal(count, 1, "lines that name HAProxy's address")
     text, count = re.subn(r".* check-ssl .*\n", "", text)
     expect_equal(count, 1, "lines that a cluster without TLS omits")
@@ -108,7 +108,8 @@ def writes_go_on_through_two_failovers(env):
 @case(timeout=120)
 def the_unchanged_configuration_serves_a_cluster_from_init(env: Environment) -> None:
     with site_of(env, "--http-host 0.0.0.0 --names localhost --redis-writes refuse") as site:
-        (site.root / "home/haproxy.cfg").write_text(program_of("MONITORING.md", "HAProxy"), "ascii")
+        (site.root / "home/haproxy.cfg").write_text(
+            program_of("REDIS-CLIENTS.md", "HAProxy"), "ascii")
         site.paste("cp ~/.config/kvapp/certs/ca.pem .")
         keep_running(site, HAPROXY + " -db -f haproxy.cfg")
         write = (f"REDISCLI_AUTH={site.url()[1]} redis-cli -h localhost --tls --cacert ca.pem "

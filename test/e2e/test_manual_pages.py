@@ -20,7 +20,7 @@ from cluster import Environment
 from hosts import WAIT_S, Shell, Site, network, site_of
 from manual import ROOT, Example, commands_of, examples_of, program_of, text_of
 from namespaces import enter_namespaces, need_namespaces
-from pasting import keep_running, paste, paste_pages, paste_section
+from pasting import keep_running, paste, paste_into_one_terminal, paste_pages, paste_section
 from quick_start import run_quick_start
 from tap import case, expect, expect_equal, release_of, run, wait_until
 from workstation import start_and_wait
@@ -47,32 +47,20 @@ def the_quick_start_works(env: Environment) -> None:
     run_quick_start(env, [env.binary], "data")
 
 
-@case(timeout=60)
-def the_tutorial_starts_one_server_and_shows_a_failover(env: Environment) -> None:
+@case(timeout=120)
+def the_tutorial_prints_what_it_shows(env: Environment) -> None:
     need_namespaces()
     shell = Shell(env)
-    built = shell.root / "home" / commands_of("README.md", "Undo a mistake")[1].split()[0]
-    built.parent.mkdir(parents=True)
+    built = shell.root / "home/build/kvapp"
+    built.parent.mkdir()
     built.symlink_to(env.binary)
-    alone = env.lone_server(["--io", env.io, *env.segments])
-    start_and_wait(alone, directory=shell.root / "home")
-    paste_section(shell, "GETTING-STARTED.md", "One server")
-    expect_equal(alone.terminate(WAIT_S), 0, "exit status")
-
-    export, *starts = commands_of("GETTING-STARTED.md", "Three servers")
-    paste(shell, export)
-    servers = [keep_running(shell, shlex.join([*command.split(), *env.segments]))
-               for command in starts]
-    servers[-1].wait_for("serving clients at")
-    paste(shell, "kvapp client put planet mars")
-    leader, = re.findall(r"(?m)^ *(\d) .* leader ", paste(shell, "kvapp client status"))
-    servers[int(leader) - 1].stop_quietly()
-    expect_equal(paste(shell, "kvapp client get planet"), "mars\n", "the key after the failover")
+    shell.variables.update(KVAPP_IO=env.io)
+    paste_into_one_terminal(shell, examples_of("GETTING-STARTED.md"))
 
 
 @case(timeout=120)
 def the_options_of_init_reach_every_server(env: Environment) -> None:
-    init, = commands_of("DEPLOYING.md", "Starting a cluster")
+    init, = commands_of("DEPLOYING.md", "Options of init")
     with network(Path(env.folder)), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as journal:
         os.makedirs("/run/systemd/journal")  # `network` has mounted an empty /run.
         journal.bind("/run/systemd/journal/socket")
@@ -105,6 +93,41 @@ def a_sharded_cluster_survives_the_loss_of_a_machine(env: Environment) -> None:
         site.servers["db1"].kill()
         expect_equal(site.paste("for key in a b c; do kvapp client getset $key new; done"),
                      "old\n" * 3, "the keys")
+
+
+@case(timeout=180)
+def a_machine_with_several_shards_is_replaced(env: Environment) -> None:
+    *replacements, retire = commands_of("MEMBERSHIP.md", "Shards")
+    with site_of(env, init="kvapp init db1 db2 db3 --shards 3",
+                 more_steps=["kvapp client shard assemble"]) as site:
+        site.paste("for key in a b c; do kvapp client put $key old; done")  # one in each shard
+        site.servers["db2"].kill()
+        site.join([site.paste(command) for command in replacements][-1])
+        site.paste(retire)
+        wait_until(lambda: site.attempt("kvapp client --json member list")[1].count('"voter":true')
+                   == 9, WAIT_S, "every shard has three voters")
+        site.servers["db1"].kill()
+        expect_equal(site.paste("for key in a b c; do kvapp client getset $key new; done"),
+                     "old\n" * 3, "the keys")
+
+
+@case(timeout=120)
+def the_states_of_two_servers_are_compared(env: Environment) -> None:
+    *steps, start, compare = commands_of("RECOVERY.md", "Comparing the states")
+    need_namespaces()
+    shell = Shell(env)
+    paste(shell, "export PATH=$HOME/bin:$PATH; mkdir bin; ln -s " + env.binary + " bin/kvapp")
+    for node, planet in (("1", "earth"), ("2", "mars")):
+        server = keep_running(shell, shlex.join(["kvapp", "server", *env.segments]))
+        paste(shell, f"kvapp client mset same value planet {planet}")
+        server.process.terminate()
+        server.process.wait(WAIT_S)
+        *own_steps, own_start = (re.sub(r"(?<=700)1|(?<=test)1|1(?=\.backup)", node, command)
+                                 for command in (*steps, start))
+        paste(shell, "\n".join([*own_steps, "rm -r data"]))
+        keep_running(shell, own_start).wait_for("ready to accept")
+    status, output = shell.attempt("bin/" + compare)
+    expect(status == 1 and "planet" in output and "same" not in output, "the difference", output)
 
 
 @case(timeout=180)

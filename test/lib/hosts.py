@@ -98,7 +98,7 @@ class Shell:
 
 class Site(Shell):
     """
-    The hosts, and the administrator's terminal. `init` replaces the tutorial's first step, and
+    The hosts, and the administrator's terminal. `init` replaces the manual's first step, and
     `more_steps` follow the start of the servers.
     """
 
@@ -114,7 +114,7 @@ class Site(Shell):
         write_script(self.root / "bin/scp", SCP)
         write_script(self.root / "bin/ssh", SSH)
         self.variables.update(PATH=f"{self.root}/bin:{os.environ['PATH']}", HOSTS=str(self.root))
-        usual, *steps, user = commands_of("GETTING-STARTED.md", "A secure cluster")
+        usual, *steps, user = commands_of("DEPLOYING.md", "Starting a cluster")
         expect_equal([step.split()[0] for step in steps], ["ssh"] * 3 + ["kvapp"], "the steps")
         options += " " + shlex.join(["--io", env.io] + env.threads + ELECTIONS + SMALL_SEGMENTS)
         self.expect_printed(steps + [user], self.paste(f"{init or usual} {options}"))

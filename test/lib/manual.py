@@ -12,10 +12,12 @@ ROOT = Path(__file__).resolve().parents[2]
 PARTS = re.compile(r"^#+ (?P<heading>.*)|^```\w*\n(?P<fenced>(?s:.*?))^```$"
                    r"|(?<=\n\n)(?P<indented>(?:\n* {4,}\S.*\n)+)", re.MULTILINE)
 PROMPTED = re.compile(r"^([$#]) (.*; do\n(?s:.*?)done|.*)\n((?:[^$#\n].*\n)*)", re.MULTILINE)
+# The parts of an output that differ between runs: times, revisions, sizes and cluster ids.
+VARYING = re.compile(r"\d{4}-\d\d-\d\dT[\d:.]+Z|(?<=revision )\d+|\d+(?= bytes)|\b[0-9a-f]{16}\b")
 
 # How the examples begin that no test runs as written, and why. The functions below omit them.
 NOT_RUN = {
-    "./dev start": "builds the whole project, as do `./dev demo` and `./dev test` beside it",
+    "./dev start": "builds the whole project, as does `./dev test` beside it",
     "./dev bench": "takes hours, and needs an idle machine",
     "editor ": "is interactive",
     "kubectl logs ": "needs a kubelet",
@@ -42,6 +44,11 @@ def parse(text: str) -> list[Example]:
         else:
             found.append(Example(block, [], "", heading))
     return found
+
+
+def comparable(lines: list[str]) -> list[str]:
+    """The lines of an output without blank ones, extra spaces and what differs between runs."""
+    return [" ".join(VARYING.sub("*", line).split()) for line in lines if line.strip()]
 
 
 def is_excused(example: Example) -> bool:

@@ -3,9 +3,9 @@
 import re
 
 from hosts import WAIT_S, Shell
-from manual import Example, examples_of
+from manual import Example, comparable, examples_of
 from migrating import Process
-from tap import expect, wait_until
+from tap import expect, expect_equal, wait_until
 
 # Shell variables survive from one command to the next.
 RESTORE_VARIABLES = "cd; set -a; touch .variables; . ./.variables; "
@@ -39,6 +39,24 @@ def paste_section(shell: Shell, page: str, heading: str) -> str:
 def paste_pages(shell: Shell, *pages: str) -> None:
     for page in pages:
         paste_section(shell, page, "")
+
+
+def paste_into_one_terminal(shell: Shell, examples: list[Example]) -> None:
+    """
+    Runs them in one bash, so that they share its background jobs. Each must succeed, and print
+    exactly the lines that are shown.
+    """
+    files = [shell.root / f"output-{number}" for number in range(len(examples))]
+    status, _ = shell.attempt(
+        f"{REDIS_CLI}trap 'kill -9 $(jobs -p) || true' EXIT\n"
+        + "".join(f"{{ {one.command}\n}} &> {file}\n" for one, file in zip(examples, files)))
+    for example, file in zip(examples, files):
+        expect(file.exists(), "the previous command has failed", example.command)
+        # bash reports a killed job during some later command.
+        output = re.sub(r"(?m)^\w+: line \d+: +\d+ Killed .*", "", file.read_text("utf-8"))
+        expect_equal(comparable(output.splitlines()), comparable(example.shown),
+                     "the output of " + example.command)
+    expect_equal(status, 0, "the exit status of the last command")
 
 
 def keep_running(shell: Shell, example: Example | str) -> Process:

@@ -1,6 +1,6 @@
 """
-Runs the README's quick start and its undo example. They use the default ports, so the caller must
-be in the server's own network namespace.
+Runs the README's examples, and compares their output. They use the default ports, so the caller
+must be in the server's own network namespace.
 """
 
 import contextlib
@@ -12,8 +12,8 @@ import subprocess
 from typing import NamedTuple
 
 from cluster import Environment, environment_of
-from manual import examples_of, program_of, text_of
-from tap import expect, expect_equal, wait_until
+from manual import comparable, examples_of, text_of
+from tap import expect_equal, wait_until
 
 WAIT_S = 60
 
@@ -56,10 +56,6 @@ def run_quick_start(env: Environment, kvapp: list[str], data: str, **variables: 
         return done.stdout.splitlines()
 
     wait_until(console_responds, WAIT_S, "the web console")
-    expect_equal([paste(line) for line in program_of("README.md", "Quick start").splitlines()],
-                 [["OK"], ["OK"], ["earth"]], "the replies to the three clients")
-    mistake, undo, read = examples_of("README.md", "Undo a mistake")
-    paste(mistake.command)
-    expect(paste(read.command) != read.shown, "the mistake has deleted the key")
-    paste(undo.command)
-    expect_equal(paste(read.command), read.shown, "the key after the undo")
+    for example in examples_of("README.md"):
+        expect_equal(comparable(paste(example.command)), comparable(example.shown),
+                     "the output of " + example.command)

@@ -124,7 +124,7 @@ EXITING = "exit _exit quick_exit abort".split()
 LAST_RESORTS = ("src/base/assert.c", "src/base/last_words.c", "src/base/memory.c")
 
 DOCUMENTS = """README.md HACKING.md LICENSE docs/CLIENT.md docs/KUBERNETES.md docs/LOCKS.md
-    docs/MONITORING.md docs/OPERATING.md docs/PERFORMANCE.md docs/PROTOCOL.md
+    docs/DATA-LOSS.md docs/MONITORING.md docs/PERFORMANCE.md docs/PROTOCOL.md
     docs/architecture/raft.md docs/REDIS.md docs/architecture/decisions.md
     docs/architecture/glossary.md docs/architecture/guarantees.md docs/architecture/lessons.md
     docs/architecture/simulator.md docs/architecture/tour.md docs/BACKUP.md docs/CACHING.md

@@ -61,7 +61,7 @@ groups:
           description: >-
             It has a leader, but is new, restored or replaced. `kvapp client health` shows the fix,
             which is usually `kvapp client shard assemble`.
-          runbook: docs/reference/problems.md#shards
+          runbook: docs/TROUBLESHOOTING.md#shards
 
       - alert: KvappShardUnreachable
         # The other shards report this, so it fires even if Prometheus does not scrape that shard.
@@ -74,7 +74,7 @@ groups:
           description: >-
             In cluster {{ $labels.cluster }}, changes of users and published messages do not reach
             all shards. Start the servers, or fix the network between the shards' peer ports.
-          runbook: docs/reference/problems.md#shards
+          runbook: docs/TROUBLESHOOTING.md#shards
 
       - alert: KvappShardUsersBehind
         expr: max by (job, namespace, cluster) (kvapp_problem{problem="shard_users_behind"}) == 1
@@ -86,7 +86,7 @@ groups:
           description: >-
             Deleted users and old passwords still work there. `kvapp client health` names the shard,
             and shows why it cannot write.
-          runbook: docs/reference/problems.md#shards
+          runbook: docs/TROUBLESHOOTING.md#shards
 
       - alert: KvappShardLabelMissing
         # Without the label, one shard's leader would hide that another shard has none.
@@ -414,7 +414,7 @@ groups:
           description: >-
             The server cannot write to its --audit destination, and will soon drop lines. `kvapp
             client health` shows why: a full or hung disk, or a blocked pipe or journal.
-          runbook: docs/SECURITY.md#who-did-what
+          runbook: docs/SECURITY.md#audit-log
 
       - alert: KvappProtectionsDiffer
         # Every server reports the same differences. They are normal while an operator changes an

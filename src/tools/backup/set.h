@@ -9,7 +9,7 @@
  * Each PLACE/shard-N is an ordinary place (place.h), with its own rotation and its own archived
  * log. A manifest is written after its files, and is never changed. Its name has the time of its
  * newest file and the sum of the revisions, so processes that list the same files write the same
- * manifest. docs/reference/backup-jobs.md has the format.
+ * manifest. docs/reference/archive-format.md has the format.
  *
  * No file knows of more shards than its manifest lists, so every slot is in the file of its owner.
  * A file may be from before a split, and then also has keys that the assembly drops.
