@@ -21,6 +21,7 @@
 #define FACTS_NAME "FACTS"
 #define FACTS_WRITE_NAME "FACTS.tmp"
 #define MACHINE_STATE_NAME "MACHINE"
+#define MACHINE_HOME_NAME "machine-files"
 #define GRAPH_WRITE_NAME "graph.tmp"
 #define INDEX_WRITE_NAME "index.tmp"
 
@@ -41,7 +42,7 @@ enum data_file_kind {
     DATA_FILE_VOTE,
     DATA_FILE_CRASH_RECORD,     /* cluster/quarantine/crash_record.h; storage does not read it */
     DATA_FILE_FACTS,            /* facts.h; storage does not read it either */
-    DATA_FILE_MACHINE,          /* a copy of the state in tools/machine/machine.h */
+    DATA_FILE_MACHINE,          /* the state in tools/machine/machine.h, or a copy of it */
     DATA_FILE_GRAPH,            /* search/indexer/cache_files.h; `number` identifies its index */
     DATA_FILE_INDEX,            /* the same */
     DATA_FILE_SEGMENT,          /* `number` is the number of the segment, from 1 on */

@@ -15,7 +15,7 @@ from administrators import wait_for_log
 from cluster import Environment
 from namespaces import enter_namespaces, need_namespaces
 from tap import case, expect, expect_equal, run, wait_until
-from workstation import WAIT_S, Terminal
+from workstation import WAIT_S, Terminal, start_and_wait
 
 
 def join(env: Environment, text: str, *words: str | Path, status: int = 0) -> str:
@@ -47,6 +47,16 @@ def add_machine(terminal: Terminal, file: Path) -> None:
     server.start()
     terminal.servers[2] = server
     terminal.wait_for_voters([1, 2])
+
+
+def rotate_ca(terminal: Terminal) -> None:
+    certs, new = terminal.directory / "certs", terminal.directory / "new"
+    terminal.run("cert", "--dir", new)
+    with (new / "ca.pem").open("ab") as authorities:
+        authorities.write((certs / "ca.pem").read_bytes())
+    shutil.rmtree(certs)
+    new.rename(certs)
+    terminal.run("cert", "--drop-old-ca")
 
 
 @case()
@@ -123,13 +133,7 @@ def a_client_on_a_machine_outlives_the_servers_and_the_ca_in_its_file(env: Envir
     terminal.run("client", "member", "remove", "1")
     wait_for_log(terminal.servers[1], "deleted the data")
     terminal.servers[1].terminate()
-    certs, new = terminal.directory / "certs", terminal.directory / "new"
-    terminal.run("cert", "--dir", new)
-    with (new / "ca.pem").open("ab") as authorities:
-        authorities.write((certs / "ca.pem").read_bytes())
-    shutil.rmtree(certs)
-    new.rename(certs)
-    terminal.run("cert", "--drop-old-ca")
+    rotate_ca(terminal)
     password = terminal.text("admin.conf").split("password = ")[1].split()[0]
     with mounted("-t", "tmpfs", "none", "/etc"):
         os.symlink(file.parent, "/etc/kvapp")
@@ -138,19 +142,34 @@ def a_client_on_a_machine_outlives_the_servers_and_the_ca_in_its_file(env: Envir
     expect_equal(done.stdout, b"earth\n", done)
 
 
-@case(timeout=60)
-def the_check_reports_a_directory_in_which_the_machine_cannot_save(env: Environment) -> None:
+@case(timeout=120)
+def a_machine_with_a_read_only_file_follows_a_rotation_and_a_restore(env: Environment) -> None:
     need_namespaces()
-    terminal = Terminal(env)
-    terminal.run("init", terminal.address(), "--data-dir", f"{env.folder}/data")
-    first, later = terminal.directory / "server-1.conf", terminal.directory / "later.conf"
-    join(env, "machine = 127.0.0.1:8080\n" + terminal.text(first.name), later)
-    expect("not writable" not in terminal.run("config", "check", later), "a writable directory")
-    with mounted("--bind", "-o", "ro", terminal.directory, terminal.directory):
-        output = terminal.run("config", "check", first)
-        expect("note: " in output and "not writable" in output, "it runs without an agent", output)
-        expect("not writable" in terminal.run("config", "check", later, status=1), "the check")
-        expect("not writable" in terminal.run("server", "--config", later, status=2), "the server")
+    terminal, file = Terminal(env), Path(env.folder, "etc/kvapp.conf")
+    data, backup = Path(env.folder, "data"), Path(env.folder, "backup.kvb")
+    terminal.run("init", terminal.address(), "--data-dir", data)
+    file.parent.mkdir()
+    join(env, terminal.text("server-1.conf"), file)
+    with mounted("--bind", "-o", "ro", file.parent, file.parent):
+        expect("no errors" in terminal.run("config", "check", file), "the check")
+        server = env.lone_server(["--config", str(file)])
+        start_and_wait(server)
+        terminal.run("client", "put", "planet", "earth")
+        rotate_ca(terminal)
+        terminal.run("client", "backup", backup)
+        server.terminate()
+        start_and_wait(server)
+        expect_equal(terminal.run("client", "get", "planet"), "earth\n", "after a restart")
+        expect_equal(probe(env, file, "leader"), 0, "the probe")
+        expect("running" in terminal.run("restore", backup, "--config", file, status=1), "too soon")
+        server.terminate()
+        expect("not a kvapp file" not in terminal.run("inspect", data), "the inspection")
+        for path in (data / "machine-files").iterdir():
+            expect(b"PRIVATE KEY" not in path.read_bytes(), "the key stays in the file", path)
+        shutil.rmtree(data)
+        terminal.run("restore", backup, "--config", file)
+        start_and_wait(server)
+        expect_equal(terminal.run("client", "get", "planet"), "earth\n", "after a restore")
 
 
 if __name__ == "__main__":

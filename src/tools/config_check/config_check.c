@@ -172,13 +172,10 @@ static void check_members(struct checked *checked, struct machine *machine)
         return;
     }
     char error[OPTIONS_ERROR_SIZE] = "this machine has no member of that shard";
-    bool is_fatal = true;
-    /* By now, root has become the owner of the data. */
     if (count == 0 ||
-        (!options->file->has_selection && !shard_check_conflicts(options, error, sizeof error)) ||
-        !machine_can_save(machine, error, sizeof error, &is_fatal)) {
-        (void)fprintf(stderr, "%s%s\n", is_fatal ? "" : "note: ", error);
-        checked->mistakes += is_fatal;
+        (!options->file->has_selection && !shard_check_conflicts(options, error, sizeof error))) {
+        (void)fprintf(stderr, "%s\n", error);
+        checked->mistakes++;
     }
 }
 

@@ -65,7 +65,8 @@ static bool load_certificates(struct agent *agent)
     const struct io_tls_options files = {
         .certificate =
             is_embedded ? machine->bundle_path : options_string(machine->options, OPTION_TLS_CERT),
-        .key = options_string(machine->options, OPTION_TLS_KEY),
+        .key = is_embedded ? machine_key_path(machine)
+                           : options_string(machine->options, OPTION_TLS_KEY),
         .authorities =
             is_embedded ? machine->bundle_path : options_string(machine->options, OPTION_TLS_CA),
     };

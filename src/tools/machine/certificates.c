@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "config/program/clock.h"
 #include "config/program/config_save.h"
+#include "config/program/destination.h"
 #include "tools/cert/pem_keys.h"
 #include "wire/peer_frames/assignment.h"
 
@@ -21,6 +22,12 @@ bool machine_has_embedded_certificate(const struct machine *machine)
            file->settings[OPTION_TLS_KEY].line == 0 &&
            values[OPTION_TLS_CERT].source <= OPTION_FROM_FILE &&
            values[OPTION_TLS_CA].source <= OPTION_FROM_FILE;
+}
+
+/* The key stays out of the data directory, because operators copy that to other places. */
+const char *machine_key_path(const struct machine *machine)
+{
+    return machine->is_in_data ? machine->file->path : NULL;
 }
 
 void machine_take_blocks(struct machine *machine)
@@ -120,7 +127,10 @@ bool machine_write_bundle(const struct machine *machine, char *error, size_t err
     config_copy_blocks(buf_slice(&machine->file->text), &blocks);
     buf_append_slice(&text, buf_slice(&machine->authorities));
     buf_append_slice(&text, buf_slice(&machine->certificate));
-    pem_put_key(buf_slice(&blocks), &text);
+    if (machine_key_path(machine) == NULL) {
+        pem_put_key(buf_slice(&blocks), &text);
+    }
+    destination_make_parents(machine->bundle_path);
     const bool is_written =
         (pem_read_file(machine->bundle_path, &old) &&
          slice_equal(buf_slice(&old), buf_slice(&text))) ||

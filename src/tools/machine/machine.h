@@ -4,6 +4,8 @@
  *
  *     kvapp.conf.state   this struct. Each member's data directory has a copy, in case it is lost.
  *     kvapp.conf.pem     the CAs, the certificate and the key, for the servers
+ *
+ * If that directory is read-only, both go into the data directory, and the key stays in the file.
  */
 #ifndef TOOLS_MACHINE_MACHINE_H
 #define TOOLS_MACHINE_MACHINE_H
@@ -37,7 +39,9 @@ struct machine {
     /* Otherwise the cluster assigns nothing, and the members are the sections of the file. */
     bool is_enrolled;
     char name[ADDRESS_SIZE_MAX];
+    char state_path[PATH_MAX];
     char bundle_path[PATH_MAX];
+    bool is_in_data;                /* These two are in the data directory. */
     struct buf settled_authorities; /* what its servers have read, until `settles_ns` */
     uint64_t settles_ns;
 
@@ -73,11 +77,6 @@ void machine_forget_cluster(struct machine *machine);
 
 /* Whether the agent may ask the servers that the file lists. */
 bool machine_has_seeds(const struct machine *machine);
-
-/* Returns false with a message if the directory of an enrolled machine's file is not writable. A
- * file that names its members can still run them, unless it is outdated: then *ret_is_fatal. */
-bool machine_can_save(const struct machine *machine, char *error, size_t error_size,
-                      bool *ret_is_fatal);
 
 /* Marks the machine as running until this process, its agent, exits. */
 void machine_mark_running(const struct machine *machine);
@@ -143,6 +142,9 @@ void machine_delete_removed(struct machine *machine);
 
 /* Whether the servers use the certificates that the file embeds, which the cluster then renews. */
 bool machine_has_embedded_certificate(const struct machine *machine);
+
+/* Returns the option --tls-key that goes with the bundle. It is NULL if the bundle has the key. */
+const char *machine_key_path(const struct machine *machine);
 
 /* Takes the certificates in `file` if they have changed, as after `kvapp cert --install`. */
 void machine_take_blocks(struct machine *machine);

@@ -135,6 +135,9 @@ void machine_member_options(const struct machine *machine, unsigned shard,
     if (uses_bundle(machine)) {
         assign(ret_options, OPTION_TLS_CERT, "%s", machine->bundle_path);
         assign(ret_options, OPTION_TLS_CA, "%s", machine->bundle_path);
+        if (machine_key_path(machine) != NULL) {
+            assign(ret_options, OPTION_TLS_KEY, "%s", machine_key_path(machine));
+        }
     }
     if (own->id != 0 && machine->is_enrolled) {
         assign(ret_options, OPTION_WITNESS, own->is_witness ? "yes" : NULL);

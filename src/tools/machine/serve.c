@@ -16,16 +16,8 @@ int machine_serve(const struct machine *machine, unsigned shard, struct supervis
     return exit_status;
 }
 
-static bool prepare(struct machine *machine, char error[SERVER_MISTAKE_SIZE])
+static bool prepare(const struct machine *machine, char error[SERVER_MISTAKE_SIZE])
 {
-    bool is_fatal = false;
-    if (!machine_can_save(machine, error, SERVER_MISTAKE_SIZE, &is_fatal)) {
-        if (is_fatal) {
-            return false;
-        }
-        machine_log(machine, SHARDS_MAX, KVAPP_LOG_WARN, "%s", error);
-        machine->is_enrolled = false;
-    }
     return (machine->options->file->has_selection ||
             shard_check_all(machine->options, error, SERVER_MISTAKE_SIZE)) &&
            (!machine->is_enrolled || machine_write_bundle(machine, error, SERVER_MISTAKE_SIZE));

@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "config/program/config_save.h"
+#include "config/program/destination.h"
 #include "log/data_dir.h"
 #include "server/option_checks/server_check.h"
 #include "server/process/server.h"
@@ -198,7 +199,7 @@ void machine_forget_cluster(struct machine *machine)
 
 /* Members that options outside the file identify, or that replace themselves, follow no assignment.
  * A file that has lost its `initial-admin` still does. */
-static bool is_enrolled(const struct machine *machine, const char *state_path)
+static bool is_enrolled(const struct machine *machine)
 {
     static const enum option_id identifying[] = {OPTION_NODE_ID, OPTION_BIND, OPTION_JOIN,
                                                  OPTION_WITNESS};
@@ -213,27 +214,59 @@ static bool is_enrolled(const struct machine *machine, const char *state_path)
         is_identified |= options->values[identifying[i]].source > OPTION_FROM_FILE;
     }
     return machine->name[0] != '\0' && !is_identified &&
-           (config_file_is_of_machine(file) || access(state_path, F_OK) == 0);
+           (config_file_is_of_machine(file) || access(machine->state_path, F_OK) == 0);
 }
 
 /* ---- the saved state ---- */
 
-static void name_state(const struct machine *machine, unsigned shard, char ret_path[PATH_SIZE])
+/* Returns the data directory of the whole machine, also if --shard has selected a section. */
+static struct slice find_data_root(const struct machine *machine)
+{
+    const struct config_file *file = machine->file;
+    const struct option_value *typed = &machine->options->values[OPTION_DATA_DIR];
+    const unsigned first = config_file_next_shard(file, 0);
+    if (typed->source > OPTION_FROM_FILE) {
+        const char *text = (const char *)typed->text.data;
+        return machine->options->file->has_selection
+                   ? slice_of(text, (size_t)(strrchr(text, '/') - text))
+                   : typed->text;
+    }
+    if (first < SHARDS_MAX && config_file_has_own_data_dir(file, first)) {
+        return file->sections[first][OPTION_DATA_DIR].text;
+    }
+    return file->settings[OPTION_DATA_DIR].line != 0 ? file->settings[OPTION_DATA_DIR].text
+           : file->service_data.size > 0 ? file->service_data
+                                         : slice_of_string(option_table[OPTION_DATA_DIR].initial);
+}
+
+/* A state in the data directory stays there, so root finds it even if it can write next to the
+ * file, and the service cannot. */
+static void choose_paths(struct machine *machine)
+{
+    const char *file = machine->file->path;
+    const char *slash = strrchr(file, '/');
+    char directory[PATH_MAX];
+    char in_data[PATH_MAX - sizeof ".state"];
+    (void)snprintf(directory, sizeof directory, "%s", file);
+    (void)snprintf(in_data, sizeof in_data, "%.*s/" MACHINE_HOME_NAME "/%s",
+                   SLICE_ARGS(find_data_root(machine)), slash == NULL ? file : slash + 1);
+    (void)snprintf(machine->state_path, PATH_MAX, "%s.state", in_data);
+    machine->is_in_data =
+        access(machine->state_path, F_OK) == 0 || access(dirname(directory), W_OK) != 0;
+    (void)snprintf(machine->state_path, PATH_MAX, "%s.state", machine->is_in_data ? in_data : file);
+    (void)snprintf(machine->bundle_path, PATH_MAX, "%s.pem", machine->is_in_data ? in_data : file);
+}
+
+static void name_copy(const struct machine *machine, unsigned shard, char ret_path[PATH_SIZE])
 {
     char directory[PATH_MAX];
-    if (shard == SHARDS_MAX) {
-        (void)snprintf(ret_path, PATH_SIZE, "%s.state", machine->file->path);
-    } else {
-        machine_data_dir(machine, shard, directory);
-        (void)snprintf(ret_path, PATH_SIZE, "%s/" MACHINE_STATE_NAME, directory);
-    }
+    machine_data_dir(machine, shard, directory);
+    (void)snprintf(ret_path, PATH_SIZE, "%s/" MACHINE_STATE_NAME, directory);
 }
 
 /* Returns NULL if the state is missing or damaged. */
-static struct machine *read_state(const struct machine *machine, unsigned shard)
+static struct machine *read_state(const char *path)
 {
-    char path[PATH_SIZE];
-    name_state(machine, shard, path);
     struct buf bytes = {0};
     struct machine *saved = memory_new(1, sizeof *saved);
     bool is_valid = pem_read_file(path, &bytes) && bytes.size > sizeof(uint64_t);
@@ -254,9 +287,9 @@ static struct machine *read_state(const struct machine *machine, unsigned shard)
 
 /* Returns NULL for the state of another machine or cluster. A data directory that has moved here
  * still tells the role of its member, which `kvapp init --move` cannot know. */
-static struct machine *read_own_state(struct machine *first, unsigned shard)
+static struct machine *read_own_state(struct machine *first, const char *path, unsigned shard)
 {
-    struct machine *saved = read_state(first, shard);
+    struct machine *saved = read_state(path);
     if (saved == NULL ||
         (strcmp(saved->name, first->name) == 0 &&
          (first->onto_digest == 0 || saved->onto_digest == first->onto_digest) &&
@@ -297,9 +330,15 @@ static void take_edits(struct machine *saved, const struct machine *first)
 /* Returns the saved state and frees `first`, or returns `first` if none is saved. */
 static struct machine *continue_from(struct machine *first)
 {
-    struct machine *saved = read_own_state(first, SHARDS_MAX);
+    char path[PATH_SIZE];
+    struct machine *saved = read_own_state(first, first->state_path, SHARDS_MAX);
     for (unsigned shard = 0; shard < SHARDS_MAX && saved == NULL; shard++) {
-        saved = read_own_state(first, shard);
+        name_copy(first, shard, path);
+        saved = read_own_state(first, path, shard);
+    }
+    if (saved == NULL && first->is_in_data) { /* For example, root has run a restore. */
+        (void)snprintf(path, sizeof path, "%s.state", first->file->path);
+        saved = read_own_state(first, path, SHARDS_MAX);
     }
     if (saved == NULL) {
         return first;
@@ -308,6 +347,8 @@ static struct machine *continue_from(struct machine *first)
     saved->options = first->options;
     saved->file = first->file;
     saved->is_enrolled = true;
+    saved->is_in_data = first->is_in_data;
+    memcpy(saved->state_path, first->state_path, sizeof saved->state_path);
     memcpy(saved->bundle_path, first->bundle_path, sizeof saved->bundle_path);
     free(first);
     return saved;
@@ -319,14 +360,12 @@ struct machine *machine_load(const struct options *options)
     if (file == NULL || file->is_for_client) {
         return NULL;
     }
-    char path[PATH_SIZE];
     struct machine *machine = memory_new(1, sizeof *machine);
     machine->options = options;
     (void)config_file_parse(file->path, buf_slice(&file->text), NULL, NULL, &machine->file);
-    (void)snprintf(machine->bundle_path, sizeof machine->bundle_path, "%s.pem", file->path);
+    choose_paths(machine);
     read_file(machine);
-    name_state(machine, SHARDS_MAX, path);
-    machine->is_enrolled = is_enrolled(machine, path);
+    machine->is_enrolled = is_enrolled(machine);
     if (machine->is_enrolled) {
         machine = continue_from(machine);
         machine_take_blocks(machine);
@@ -350,29 +389,22 @@ void machine_free(struct machine *machine)
     }
 }
 
-/* After root has run a restore, the service must still be able to read the files. */
-static void give_to_owner(const struct machine *machine, const char *path)
+/* After root has run a restore, the service must still be able to use the files. */
+static void give_to_owner(const struct machine *machine)
 {
+    char path[PATH_MAX];
     struct stat about;
-    if (geteuid() == 0 && stat(machine->file->path, &about) == 0 && about.st_uid != 0) {
-        (void)!lchown(path, about.st_uid, about.st_gid);
+    text_copy(path, sizeof path,
+              machine->is_in_data ? find_data_root(machine) : slice_of_string(machine->file->path));
+    if (geteuid() != 0 || stat(path, &about) != 0 || about.st_uid == 0) {
+        return;
     }
-}
-
-bool machine_can_save(const struct machine *machine, char *error, size_t error_size,
-                      bool *ret_is_fatal)
-{
-    char directory[PATH_MAX];
-    (void)snprintf(directory, sizeof directory, "%s", machine->file->path);
-    if (!machine->is_enrolled || access(dirname(directory), W_OK) == 0) {
-        return true;
+    (void)!lchown(machine->state_path, about.st_uid, about.st_gid);
+    (void)!lchown(machine->bundle_path, about.st_uid, about.st_gid);
+    if (machine->is_in_data) {
+        memcpy(path, machine->state_path, sizeof path);
+        (void)!lchown(dirname(path), about.st_uid, about.st_gid);
     }
-    *ret_is_fatal = machine->file->settings[OPTION_MACHINE].line != 0 ||
-                    access(machine->bundle_path, F_OK) == 0;
-    return EXPLAINED(false, error, error_size,
-                     "this machine cannot get members or certificates from the cluster, because "
-                     "the directory of %.300s is not writable",
-                     machine->file->path);
 }
 
 /* A running agent locks one byte of the directory with the machine's files. A lock on a file would
@@ -381,7 +413,7 @@ bool machine_can_save(const struct machine *machine, char *error, size_t error_s
 static int open_mark(const struct machine *machine, struct flock *lock)
 {
     char directory[PATH_MAX];
-    (void)snprintf(directory, sizeof directory, "%s", machine->file->path);
+    memcpy(directory, machine->state_path, sizeof directory);
     lock->l_start = (off_t)(add_to_digest(0, machine->name) & INT32_MAX);
     lock->l_len = 1;
     return open(dirname(directory), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -417,7 +449,7 @@ static void save_copies(const struct machine *machine, struct slice bytes)
     for (unsigned shard = 0; shard < SHARDS_MAX; shard++) {
         if (machine_runs(machine, shard) && machine->members[shard].has_run &&
             machine_has_data(machine, shard)) {
-            name_state(machine, shard, path);
+            name_copy(machine, shard, path);
             (void)config_save_text(path, bytes, error, sizeof error);
         }
     }
@@ -425,15 +457,14 @@ static void save_copies(const struct machine *machine, struct slice bytes)
 
 bool machine_save(const struct machine *machine, char *error, size_t error_size)
 {
-    char path[PATH_SIZE];
     struct buf bytes = {0};
     machine_encode(machine, &bytes);
     buf_put_u64(&bytes, hash_bytes(bytes.data, bytes.size));
-    name_state(machine, SHARDS_MAX, path);
-    const bool is_saved = config_save_text(path, buf_slice(&bytes), error, error_size) == 0 &&
-                          machine_write_bundle(machine, error, error_size);
-    give_to_owner(machine, path);
-    give_to_owner(machine, machine->bundle_path);
+    destination_make_parents(machine->state_path);
+    const bool is_saved =
+        config_save_text(machine->state_path, buf_slice(&bytes), error, error_size) == 0 &&
+        machine_write_bundle(machine, error, error_size);
+    give_to_owner(machine);
     save_copies(machine, buf_slice(&bytes));
     buf_done(&bytes);
     return is_saved;

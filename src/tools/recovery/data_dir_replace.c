@@ -67,11 +67,11 @@ static bool has(int folder, const char *name)
     return fstatat(folder, name, &about, AT_SYMLINK_NOFOLLOW) == 0 || errno != ENOENT;
 }
 
-/* The directory of shard 0 may contain those of the machine's other shards. */
+/* The directory of shard 0 may contain the machine's files, and its other shards. */
 static bool is_something(const char *name)
 {
     return strcmp(name, "LOCK") != 0 && strcmp(name, "lost+found") != 0 &&
-           strncmp(name, "shard-", strlen("shard-")) != 0;
+           strcmp(name, MACHINE_HOME_NAME) != 0 && strncmp(name, "shard-", strlen("shard-")) != 0;
 }
 
 static bool is_file(const char *)

@@ -418,11 +418,8 @@ static int restore_layout(struct layout *layout)
 /* Returns NULL unless `kvapp server` would follow the machine's saved state. */
 static struct machine *load_enrolled(const struct options *options)
 {
-    char ignored[OPTIONS_ERROR_SIZE];
-    bool needs_state = false;
     struct machine *machine = machine_load(options);
-    if (machine != NULL && machine->is_enrolled &&
-        (machine_can_save(machine, ignored, sizeof ignored, &needs_state) || needs_state)) {
+    if (machine != NULL && machine->is_enrolled) {
         return machine;
     }
     machine_free(machine);

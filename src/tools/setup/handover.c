@@ -69,7 +69,7 @@ static char *read_description(const struct options *options, const struct machin
         .tls = true,
         .tls_ca = is_embedded ? machine->bundle_path : text_of(file, OPTION_TLS_CA),
         .tls_cert = is_embedded ? machine->bundle_path : text_of(file, OPTION_TLS_CERT),
-        .tls_key = text_of(file, OPTION_TLS_KEY),
+        .tls_key = is_embedded ? machine_key_path(machine) : text_of(file, OPTION_TLS_KEY),
     };
     struct kvapp_client *client = NULL;
     struct buf bytes = {0};
