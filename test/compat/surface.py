@@ -25,7 +25,7 @@ ALTERNATIVES = {"added-shards", "initial-admin", "join", "requirepass-file", "sh
 PROTOCOL = ["docs/PROTOCOL.md", "docs/reference/native-protocol.md",
             "docs/reference/native-admin.md", "docs/reference/native-commands.md",
             "docs/reference/native-calls.md", "docs/reference/peer-protocol.md",
-            "docs/reference/disk-formats.md"]
+            "docs/reference/disk-formats.md", "docs/reference/call-numbers.md"]
 # Where older releases have the last two pages.
 FORMER_PAGES = ["docs/architecture/peer-protocol.md", "docs/architecture/disk-formats.md"]
 

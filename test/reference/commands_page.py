@@ -16,7 +16,7 @@ This page lists the [Redis commands](#redis-commands) that the server implements
 REDIS_INTRODUCTION = """\
 `COMMAND DOCS` returns the same information. Commands that start with `KV.` are specific to kvapp.
 [Redis compatibility](../REDIS.md) lists the differences from Redis, and the
-[table of calls](native-calls.md#call-numbers) has the feature levels of newer commands."""
+[table of calls](call-numbers.md) has the feature levels of newer commands."""
 
 CLIENT_INTRODUCTION = """\
 Run these as `kvapp client COMMAND`, or in its shell. They also take the

@@ -41,6 +41,7 @@ test(
         docs / 'reference/native-protocol.md', docs / 'reference/native-admin.md',
         docs / 'reference/native-commands.md', docs / 'reference/native-calls.md',
         docs / 'reference/peer-protocol.md', docs / 'reference/disk-formats.md',
+        docs / 'reference/call-numbers.md',
     ],
     protocol: 'tap',
     env: tap,

@@ -4,6 +4,7 @@
  * errors.
  *
  * Usage: test_protocol PAGE...
+ *        test_protocol --call-numbers    prints that page
  */
 #include "base/hash.h"
 #include "layout.h"
@@ -301,52 +302,80 @@ static void the_document_lists_every_operation_with_its_parts(void **state)
     }
 }
 
-/* Copies a command's syntax as a cell of a table, in which each "|" needs a backslash. */
-static void write_cell(const char *syntax, char cell[1024])
+/* ---- calls ---- */
+
+/* "xgroup|create" becomes "XGROUP CREATE". */
+static void put_call_name(struct buf *out, const struct command_row *command)
 {
-    size_t size = 0;
-    for (syntax = syntax == NULL ? "" : syntax; *syntax != '\0'; syntax++) {
-        assert_true(size < 1022);
-        if (*syntax == '|') {
-            cell[size++] = '\\';
-        }
-        cell[size++] = *syntax;
+    for (const char *letter = command->name; *letter != '\0'; letter++) {
+        buf_put_u8(out, (uint8_t)(*letter == '|' ? ' ' : toupper((unsigned char)*letter)));
     }
-    cell[size] = '\0';
 }
 
-static unsigned level_of(unsigned level)
+static void put_call_row(struct buf *out, const struct command_row *command, unsigned number,
+                         unsigned level)
 {
-    return level > LEVEL_FLOOR ? level : LEVEL_FLOOR;
+    if (number == 0) {
+        return;
+    }
+    buf_print(out, "| %u | ", number);
+    put_call_name(out, command);
+    buf_print(out, " | %u |", level > LEVEL_FLOOR ? level : LEVEL_FLOOR);
+    if (number != command->number) {
+        buf_print(out, " %u", command->number);
+    }
+    buf_print(out, " |\n");
+}
+
+/* Writes docs/reference/call-numbers.md as a string. */
+static void put_call_numbers(struct buf *out)
+{
+    buf_print(out, "# Call numbers\n\n"
+                   "<!-- Generated from the command rows by ./dev docs. Do not edit. -->\n\n"
+                   "A [call](native-calls.md) returns REFUSED while the cluster is below its "
+                   "feature level. A [revised call](native-calls.md#revised-calls) also has the "
+                   "number that it replaces.\n\n"
+                   "| number | command | level | first number |\n|---|---|---|---|\n");
+    const struct command_row *command;
+    for (size_t i = 0; (command = call_at(i)) != NULL; i++) {
+        put_call_row(out, command, command->number, command->level);
+        put_call_row(out, command, command->newer.number, command->newer.level);
+        put_call_row(out, command, command->newest.number, command->newest.level);
+    }
+    buf_put_u8(out, 0);
 }
 
 static void the_document_lists_every_call(void **state)
 {
+    struct buf page = {0};
+    put_call_numbers(&page);
+    if (strstr(*state, (const char *)page.data) == NULL) {
+        fail_msg("docs/reference/call-numbers.md is out of date: run ./dev docs");
+    }
+    buf_done(&page);
+}
+
+static void assert_revision_is_explained(const char *section, const struct command_row *command,
+                                         unsigned number)
+{
+    struct buf call = {0};
+    put_call_name(&call, command);
+    buf_print(&call, " %u", number);
+    buf_put_u8(&call, 0);
+    if (number != 0 && strstr(section, (const char *)call.data) == NULL) {
+        fail_msg("\"Revised calls\" does not say what is new in %s", call.data);
+    }
+    buf_done(&call);
+}
+
+static void the_document_explains_every_revised_call(void **state)
+{
+    const char *section = strstr(*state, "\n## Revised calls\n");
+    assert_non_null(section);
     const struct command_row *command;
     for (size_t i = 0; (command = call_at(i)) != NULL; i++) {
-        char name[sizeof command->name] = "";
-        for (size_t letter = 0; command->name[letter] != '\0'; letter++) {
-            const char byte = command->name[letter];
-            name[letter] = (char)(byte == '|' ? ' ' : toupper((unsigned char)byte));
-        }
-        char syntax[1024];
-        char row[1088];
-        write_cell(command->syntax, syntax);
-        snprintf(row, sizeof row, "\n| %u | %s | %s | %u | ", command->number, name, syntax,
-                 level_of(command->level));
-        if (strstr(*state, row) == NULL) {
-            fail_msg("the document has no row%s", row);
-        }
-        snprintf(row, sizeof row, "\n| %u | %s | %u | %u | ", command->newer.number, name,
-                 command->number, level_of(command->newer.level));
-        if (command->newer.number != 0 && strstr(*state, row) == NULL) {
-            fail_msg("the document has no row%s", row);
-        }
-        snprintf(row, sizeof row, "\n| %u | %s | %u | %u | ", command->newest.number, name,
-                 command->number, level_of(command->newest.level));
-        if (command->newest.number != 0 && strstr(*state, row) == NULL) {
-            fail_msg("the document has no row%s", row);
-        }
+        assert_revision_is_explained(section, command, command->newer.number);
+        assert_revision_is_explained(section, command, command->newest.number);
     }
 }
 
@@ -388,6 +417,13 @@ static char *read_document(char **paths, int count)
 
 int main(int argc, char **argv)
 {
+    if (argc == 2 && strcmp(argv[1], "--call-numbers") == 0) {
+        struct buf page = {0};
+        put_call_numbers(&page);
+        const bool has_failed = fputs((const char *)page.data, stdout) == EOF;
+        buf_done(&page);
+        return has_failed;
+    }
     char *document = argc > 1 ? read_document(argv + 1, argc - 1) : NULL;
     if (document == NULL) {
         fprintf(stderr, "usage: %s PAGE...\n", argv[0]);
@@ -402,6 +438,7 @@ int main(int argc, char **argv)
         cmocka_unit_test_prestate(commands_have_the_described_layout, document),
         cmocka_unit_test_prestate(the_document_lists_every_operation_with_its_parts, document),
         cmocka_unit_test_prestate(the_document_lists_every_call, document),
+        cmocka_unit_test_prestate(the_document_explains_every_revised_call, document),
         cmocka_unit_test_prestate(the_document_lists_every_error, document),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
