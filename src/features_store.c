@@ -91,6 +91,14 @@ void features_match_elements(struct store *store, const struct command *command,
     }
 }
 
+void features_install_library(struct map *map, struct slice key, bool was_loaded)
+{
+    const __auto_type hook = HOOK(install_library);
+    if (hook != NULL) {
+        hook(map, key, was_loaded);
+    }
+}
+
 const struct command_row *internal_call_row(int64_t number)
 {
     const __auto_type hook = HOOK(internal_call_row);

@@ -55,6 +55,8 @@ enum feature_level {
     LEVEL_SHARED_PATCHES = 12,   /* Shards copy only changes: store/slots/shared_items.h. */
     LEVEL_MACHINES = 12,         /* The cluster describes its machines: description.h. */
     LEVEL_ROOM = 12,             /* Members tell each other about indexes and shares of machines. */
+    LEVEL_PINS = 12,             /* Prefix rules keep keys in shard 0: pins.h. */
+    LEVEL_SHARED_FUNCTIONS = 12, /* Shards share their functions: store/slots/shared_items.h. */
 
     LEVEL_FLOOR = 11, /* that of the last release. No server serves below it: cluster/level.h. */
     LEVEL_NEWEST = 12,

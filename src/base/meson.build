@@ -31,6 +31,7 @@ base_sources = files(
     'metrics_text.c',
     'number.c',
     'pause.c',
+    'pins.c',
     'portable_math.c',
     'prng.c',
     'protobuf.c',

@@ -6,7 +6,8 @@
 
 enum {
     SLOTS = 16384,
-    /* Not a hash slot. It stands for what shard 0 owns besides its slots, such as the users. */
+    /* Not a hash slot. It stands for what shard 0 owns besides its slots, such as the users
+     * and the pinned keys (pins.h). */
     SLOT_OF_FIRST_SHARD = SLOTS,
 };
 
@@ -16,7 +17,8 @@ enum split_phase { SPLIT_NONE, SPLIT_COPYING, SPLIT_FROZEN, SPLIT_RELEASED, SPLI
 /* Returns the key's hash tag: the bytes in its first pair of braces. Empty if it has none. */
 struct slice key_hash_tag(struct slice key);
 
-/* Returns the CRC16 of the hash tag, or of the whole key if it has none, modulo SLOTS. */
+/* Returns the CRC16 of the hash tag, or of the whole key if it has none, modulo SLOTS. To find
+ * a key's shard, use pins_slot. */
 unsigned key_slot(struct slice key);
 
 /* Returns the owner of a slot if `count` shards own consecutive ranges of equal size. */

@@ -125,6 +125,12 @@ static unsigned shard_of_client(const struct kvapp_client *root, const struct kv
     return client == root ? root->shards->home : client->addressed - 1U;
 }
 
+static int shard_of_command(const struct kvapp_client *root, const struct command *command)
+{
+    const struct shard_directory *directory = root->shards->directory;
+    return command_shard(command, directory->owners, &directory->pins);
+}
+
 /* Returns a shard, or a negative number if the command stays where it is. */
 static int find_owner(const struct kvapp_client *root, const struct command *command)
 {
@@ -133,7 +139,7 @@ static int find_owner(const struct kvapp_client *root, const struct command *com
         return SHARD_ANY;
     }
     return command->session != 0 ? shard_of_session(root, command->session)
-                                 : command_shard(command, root->shards->directory->owners);
+                                 : shard_of_command(root, command);
 }
 
 /* Whether the shard of `from` may have, or have had, keys that the directory gives to `shard`. A
@@ -144,7 +150,8 @@ static bool may_have_owned(const struct kvapp_client *root, const struct kvapp_c
     const struct shard_directory *directory = root->shards->directory;
     const unsigned own = shard_of_client(root, from);
     return shard >= 0 &&
-           (own >= directory->count || shard_directory_descends(directory, (unsigned)shard, own));
+           (own >= directory->count ||
+            shard_directory_may_have_moved(directory, &directory->pins, own, (unsigned)shard));
 }
 
 struct kvapp_client *client_route(struct kvapp_client *client, const struct command *command)
@@ -225,7 +232,7 @@ void client_move_parked(struct kvapp_client *client)
     }
 }
 
-/* Returns whether slots have moved, as far as the client knew. */
+/* Returns whether keys have moved, as far as the client knew. */
 static bool take_directory(struct kvapp_client *client, struct shard_directory *directory,
                            unsigned source)
 {
@@ -235,16 +242,21 @@ static bool take_directory(struct kvapp_client *client, struct shard_directory *
     struct client_shards *shards = client->shards;
     shards->home = shards->directory->count == 0 ? source : shards->home;
     const size_t count = shards->is_confirmed ? shards->directory->count : 0;
+    const struct pin_rules rules = shards->directory->pins.rules;
     /* A lagging server may have the directory of a cancelled first split. Shards never merge. */
     const bool is_outdated = count > 1 && directory->count == 1;
     if (shards->is_confirmed && shard_directory_is_related(shards->directory, directory)) {
         (void)shard_directory_merge(shards->directory, directory);
+        if (directory->pins.generation >= shards->directory->pins.generation) {
+            pins_copy(&shards->directory->pins, &directory->pins);
+        }
     } else if (!is_outdated) {
         *shards->directory = *directory;
     }
     free(directory);
     shards->is_confirmed = true;
-    return shards->directory->count != count;
+    return shards->directory->count != count ||
+           pin_rules_differ_in_placement(&rules, &shards->directory->pins.rules);
 }
 
 static void move_all_requests(struct kvapp_client *root)
@@ -278,7 +290,7 @@ bool client_follow_shard(struct kvapp_client *client, struct pending_request *pe
 {
     struct kvapp_client *root = root_of(client);
     struct shard_directory *directory =
-        root->addressed == 0 ? shard_directory_decode(refusal->data) : NULL;
+        root->addressed == 0 ? shard_directory_decode_with_pins(refusal->data) : NULL;
     if (directory == NULL) {
         return false;
     }
@@ -300,7 +312,7 @@ bool client_follow_shard(struct kvapp_client *client, struct pending_request *pe
 
 bool shard_report_decode(struct slice bytes, struct shard_report *ret_report)
 {
-    enum { VALUES = 10 };
+    enum { VALUES = 11 };
     struct reader reader = reader_of(bytes);
     struct reply_value values[VALUES] = {0};
     size_t count = 0;
@@ -325,7 +337,8 @@ bool shard_report_decode(struct slice bytes, struct shard_report *ret_report)
         report->child_row = after->rows[report->child];
         free(after);
     }
-    if (report->directory != NULL && report->number >= report->directory->count) {
+    if (report->directory != NULL && (report->number >= report->directory->count ||
+                                      !pins_decode(values[10].bytes, &report->directory->pins))) {
         free(report->directory);
         report->directory = NULL;
     }
@@ -350,13 +363,13 @@ int client_shard_report(struct kvapp_client *client, bool is_for_assembly,
     return status;
 }
 
-static bool has_routed_request(const struct kvapp_client *client, const uint8_t *owners)
+static bool has_routed_request(struct kvapp_client *client)
 {
     const struct list *all = &client->requests.all;
     for (const struct list *at = all->next; at != all; at = at->next) {
         const struct pending_request *pending = CONTAINER_OF(at, struct pending_request, all_link);
         if (pending->is_routed && command_check_large(&pending->command) == 0 &&
-            command_shard(&pending->command, owners) >= 0) {
+            shard_of_command(root_of(client), &pending->command) >= 0) {
             return true;
         }
     }
@@ -386,8 +399,7 @@ static void add_members_where_refused(struct kvapp_client *root)
     const struct client_shards *shards = root->shards;
     for (size_t i = 0; i <= SHARDS_MAX; i++) {
         struct kvapp_client *one = i == SHARDS_MAX ? root : shards->clients[i];
-        if (one != NULL && is_refused_by_all(one) &&
-            has_routed_request(one, shards->directory->owners)) {
+        if (one != NULL && is_refused_by_all(one) && has_routed_request(one)) {
             add_data_members(one, &shards->directory->rows[shard_of_client(root, one)]);
         }
     }
@@ -443,8 +455,7 @@ void client_doubt_directory(struct kvapp_client *client)
 {
     struct kvapp_client *root = root_of(client);
     struct client_shards *shards = root->shards;
-    if (shards == NULL || root->stopping ||
-        !has_routed_request(client, shards->directory->owners)) {
+    if (shards == NULL || root->stopping || !has_routed_request(client)) {
         return;
     }
     const unsigned own = shard_of_client(root, client);

@@ -5,7 +5,7 @@
  *
  * When it learns where the slots are, the client moves all pending requests to their owners, also
  * those that it has sent, so the requests for one key keep their order. A shard never executes a
- * foreign key, so that is safe, unless a split has moved the key from there, or the directory is
+ * foreign key, so that is safe, unless the key may have moved from there, or the directory is
  * too old to know that shard. Such a write is *stranded*: it stays until that shard has applied or
  * refused it, and the other requests for the moved slots are parked meanwhile.
  */

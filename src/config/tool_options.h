@@ -97,7 +97,7 @@ OPTION(FORCE, "force", OPTION_FLAG, NULL,
     OWNER_MEMBER | OWNER_BACKUP | OWNER_EXPORT | OWNER_MIGRATE | OWNER_REWIND | OWNER_SHARD,
     .help = "Make the change even if the cluster would lose its quorum, if a shard would lose its "
             "keys, if a machine would be too small or have two members of a shard, if "
-            "check-slots is not enforced before the first split, or if a "
+            "check-slots is off before the first split, or if a "
             "migration's rollback would lose writes or cannot copy some users.",
     .other_owners = OWNER_BACKUP | OWNER_EXPORT | OWNER_REWIND,
     .other_help = "Overwrite an existing file.")
@@ -298,8 +298,22 @@ OPTION(SLOTS, "slots", OPTION_TEXT, "LIST", OWNER_SHARD,
 
 OPTION(ACCEPT, "accept", OPTION_TEXT, "LIST", OWNER_SHARD,
     .is_list = true,
-    .help = "Split although `shard check` has these findings, such as cross-slot:mget. The "
+    .help = "Split although `shard check` has these findings, such as cross-slot:rename. The "
             "refusal prints their names.")
+
+OPTION(PIN, "pin", OPTION_TEXT, "PREFIXES", OWNER_SHARD,
+    .is_list = true,
+    .help = "Before the first split or assembly, keep the keys with these prefixes in shard 0.")
+
+OPTION(SPREAD, "spread", OPTION_TEXT, "PREFIXES", OWNER_SHARD,
+    .is_list = true,
+    .help = "Before the first split or assembly, spread the keys with these prefixes over the "
+            "shards. Unless a prefix is part of a pinned one, this pins all other keys.")
+
+OPTION(LOOSE, "loose", OPTION_TEXT, "PREFIXES", OWNER_SHARD,
+    .is_list = true,
+    .help = "Before the first split or assembly, let servers divide MSET and MULTI for the keys "
+            "with these prefixes, as suits a cache.")
 
 OPTION(NO_WAIT, "no-wait", OPTION_FLAG, NULL, OWNER_SHARD,
     .help = "Exit when the split has begun. The servers complete it without this command.")

@@ -74,8 +74,6 @@ struct redis_transaction {
     bool has_new_rules;    /* The rules of the user have changed since MULTI. */
     bool has_slot;         /* With shards: a queued request has a key, */
     uint16_t slot;         /* and this is its hash slot. */
-    bool has_watched_slot; /* With check-slots: the same for the first watched key. */
-    uint16_t watched_slot;
 };
 
 /* Returns the bytes of the queue, which has each request as text and as commands. */
@@ -151,12 +149,12 @@ struct redis_connection {
     struct replica *replica;          /* NULL: it has sent no REPLCONF, PSYNC or SYNC */
     uint64_t behind_since_ms;         /* for output_limit_is_broken */
     uint64_t request_count;           /* in total, for CLIENT LIST */
-    bool sees_sentinel;     /* ROLE has told the client that this is a sentinel: sentinel.c. */
-    bool may_span_slots;    /* KV.SPANSLOTS: shards/redis_cluster/routing.c */
-    uint16_t slot_problems; /* of the newest request: shards/redis_cluster/slot_report.h */
-    uint32_t slot_period;   /* of struct slot_check, in which it has last used a slot */
-    bool has_awaited_shard; /* It has waited in vain for this shard to serve. */
-    bool is_delay_over;     /* The delay before the next AUTH reply has passed: login_redis.c. */
+    bool sees_sentinel;          /* ROLE has told the client that this is a sentinel: sentinel.c. */
+    bool may_span_slots;         /* KV.SPANSLOTS: shards/redis_cluster/routing.c */
+    uint16_t slot_problems;      /* of the newest request: shards/redis_cluster/slot_report.h */
+    struct key_group *slot_keys; /* of its transaction, for the same purpose; or NULL */
+    bool has_awaited_shard;      /* It has waited in vain for this shard to serve. */
+    bool is_delay_over; /* The delay before the next AUTH reply has passed: login_redis.c. */
 };
 
 /* The last stored index of each follower, as the leader has reported it to this server. */

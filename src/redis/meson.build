@@ -10,6 +10,7 @@ redis_state_sources = files(
     'state/refused_rows.c',
     'state/secrets.c',
     'state/slot_problems.c',
+    'state/key_group.c',
     'state/subscriptions.c',
     'state/syntax.c',
     'state/translate.c',

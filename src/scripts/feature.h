@@ -3,12 +3,14 @@
 #define SCRIPTS_FEATURE_H
 
 #include "scripts/runner/script_runner.h"
+#include "scripts/state/publish.h"
 #include "server/feature.h"
 #include "store/feature.h"
 
 #define scripts_TABLES(TYPE, CALLS) CALLS(FUNCTION_CALLS, function_rows)
 
-static const struct store_feature scripts_store_feature = {};
+static const struct store_feature scripts_store_feature = {.install_library =
+                                                               library_install_published};
 
 extern const struct command_rows *const scripts_front_rows[];
 extern const struct redis_hooks script_hooks;

@@ -2,7 +2,7 @@
 scripts_state_row_sources = files(
     'state/function_commands.c',
 )
-scripts_state_sources = scripts_state_row_sources + files('state/functions.c')
+scripts_state_sources = scripts_state_row_sources + files('state/functions.c', 'state/publish.c')
 scripts_state_lib = static_library(
     'scripts_state',
     scripts_state_sources,

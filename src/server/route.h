@@ -23,7 +23,8 @@ struct shards {
     bool has_direct_port; /* So the client port serves the keys of all shards. */
     bool lacks_users;     /* Another shard has newer users, or may have. */
     bool checks_slots;    /* the setting check-slots, as of the last turn */
-    uint64_t slot_losses; /* how often a split has taken slots from this shard since the start */
+    uint64_t slot_losses; /* how often this shard has lost slots or prefixes since the start */
+    struct pins pins;     /* those of the state, also in a cluster without shards */
 };
 
 enum { SHARD_SENTENCE_SIZE = 512 };

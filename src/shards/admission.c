@@ -1,8 +1,8 @@
 /*
- * Decides whether a native request belongs to this shard. A refusal has the directory as its data,
- * so the client library learns where all keys belong from its first mistake. `count` is then the
- * number of the right shard, and `revision` that of this shard. If there is no right shard, `count`
- * is UINT64_MAX.
+ * Decides whether a native request belongs to this shard. A refusal has the directory and the pins
+ * as its data, so the client library learns where all keys belong from its first mistake. `count`
+ * is then the number of the right shard, and `revision` that of this shard. If there is no right
+ * shard, `count` is UINT64_MAX.
  */
 #include "shards/internal.h"
 
@@ -24,10 +24,18 @@ __attribute__((format(printf, 3, 4))) static bool refuse(struct shard_refusal *r
     return false;
 }
 
+static void put_directory(const struct shards *shards, struct buf *out)
+{
+    shard_directory_encode(shards->directory, out);
+    if (pins_affect_routing(&shards->pins)) { /* Clients of release 0.8 cannot decode them. */
+        pins_encode(&shards->pins, out);
+    }
+}
+
 static bool redirect(const struct shards *shards, int shard, const char *what,
                      struct shard_refusal *refusal)
 {
-    shard_directory_encode(shards->directory, &refusal->directory);
+    put_directory(shards, &refusal->directory);
     refusal->result.reply = (struct reply){.revision = shards->number,
                                            .count = shard < 0 ? UINT64_MAX : (uint64_t)shard,
                                            .data = buf_slice(&refusal->directory)};
@@ -50,11 +58,20 @@ void shards_explain_move(struct shards *shards, struct shard_refusal *ret_refusa
     shards_refresh(shards);
     ret_refusal->result.reply = (struct reply){.revision = shards->number, .count = UINT64_MAX};
     if (shards->directory != NULL) {
-        shard_directory_encode(shards->directory, &ret_refusal->directory);
+        put_directory(shards, &ret_refusal->directory);
         ret_refusal->result.reply.data = buf_slice(&ret_refusal->directory);
     }
     (void)refuse(ret_refusal, KV_ERR_WRONG_SHARD, "shard %u does not have these keys any more",
                  shards->number);
+}
+
+/* Whether it sets the prefix rules of a new cluster, which the other shards copy before they serve.
+ */
+static bool sets_first_pins(const struct shards *shards, const struct command *command)
+{
+    return command->operation == OPERATION_CALL && command->number == PIN_NUMBER &&
+           shards->number == 0 && !shards->is_obstacle_brief &&
+           server_of(shards)->records_digest == 0;
 }
 
 /* Without a directory, only what no slot is needed for works: sessions, and assembling. */
@@ -65,8 +82,9 @@ static bool admit_unassembled(const struct shards *shards, const struct command 
     const bool asks_for_directory = command->operation == OPERATION_READ_CALL &&
                                     command->number == SHARDS_NUMBER &&
                                     command->arguments.size == 0;
-    if (!asks_for_directory && !command_uses_indexes(command) &&
-        command_shard(command, owners) == SHARD_ANY) {
+    if (sets_first_pins(shards, command) ||
+        (!asks_for_directory && !command_uses_indexes(command) &&
+         command_shard(command, owners, &shards->pins) == SHARD_ANY)) {
         return true;
     }
     if (shards->is_obstacle_brief) { /* After KV_ERR_NO_LEADER, a client tries another member. */
@@ -95,14 +113,21 @@ bool shards_admit(const struct shards *shards, const struct command *command, un
         return refuse(ret_refusal, KV_ERR_INVALID,
                       "with shards, a batch cannot search: send the command on its own");
     }
-    const int shard = command_shard(command, shards->directory->owners);
+    /* A write with a session may be a retry, and the executor refuses the others. */
+    if (command->session == 0 && command_is_blocked(command, &shards->pins)) {
+        return refuse(ret_refusal, KV_ERR_BUSY,
+                      "the rule for the key's prefix is changing: see `kvapp client shard pins`");
+    }
+    const int shard = command_shard(command, shards->directory->owners, &shards->pins);
     if (shard == (int)shards->number || shard == SHARD_ANY ||
         (shard == SHARD_EACH && (addressed != 0 || shards->directory->count == 1))) {
         return true;
     }
-    /* It may be the retry of a write that was applied before the split. Only its session knows. */
+    /* It may be the retry of a write that was applied before the key moved. Only its session knows.
+     */
     if (command->session != 0 && shard >= 0 &&
-        shard_directory_descends(shards->directory, (unsigned)shard, shards->number)) {
+        shard_directory_may_have_moved(shards->directory, &shards->pins, shards->number,
+                                       (unsigned)shard)) {
         return true;
     }
     return redirect(shards, shard,
@@ -119,7 +144,8 @@ bool shards_submit_native(struct client_connection *connection, const struct req
     if (front->shards->checks_slots) {
         slot_check_native(connection, command);
     }
-    if (!front->shards->is_sharded || !command_changes_shared_items(command)) {
+    if (!front->shards->is_sharded || !command_changes_shared_items(command) ||
+        sets_first_pins(front->shards, command)) {
         return false;
     }
     if (request->is_traced || view_is_leader(front->node)) {

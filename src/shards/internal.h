@@ -102,6 +102,7 @@ struct shard_server {
 
     /* From the replicated state. They stay valid while a snapshot is loaded. */
     uint64_t records_digest;
+    uint64_t settings_digest; /* when `shared.pins` were read */
     uint64_t identity;
     unsigned data_number; /* the shard whose data the state has */
     bool is_splitting;

@@ -12,6 +12,7 @@ shards_sources = files(
     'status.c',
     'user_copy.c',
     'redis_cluster/cmd_cluster.c',
+    'redis_cluster/functions.c',
     'redis_cluster/moved.c',
     'redis_cluster/routing.c',
     'redis_cluster/slot_report.c',

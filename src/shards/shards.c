@@ -80,6 +80,13 @@ void shards_refresh(struct shards *shards)
                         map_items_digest(map, SHARDS_DATABASE) != server->records_digest)) {
         directory_read(server, map);
     }
+    if (map != NULL && map_items_digest(map, SETTINGS_DATABASE) != server->settings_digest) {
+        server->settings_digest = map_items_digest(map, SETTINGS_DATABASE);
+        shards->slot_losses +=
+            shards->directory != NULL &&
+            pin_rules_differ_in_placement(&shards->pins.rules, &map->shard.pins.rules);
+        pins_copy(&shards->pins, &map->shard.pins);
+    }
     shards->lacks_users = shards->is_sharded && user_copy_is_due(server);
 }
 

@@ -1,4 +1,5 @@
-/* The tables are small enough for a linear search, which only requests with a problem need. */
+/* The tables of findings are small enough for a linear search, which only requests with a problem
+ * need. */
 #include "shards/slot_check.h"
 
 #include "base/fixed_text.h"
@@ -18,24 +19,18 @@ void slot_check_step(struct front *front)
     }
 }
 
-static void free_findings(struct slot_check *check)
+void slot_check_done(struct slot_check *check)
 {
     for (size_t i = 0; i < SLOT_PROBLEMS; i++) {
         buf_done(&check->findings[i]);
     }
+    buf_done(&check->stems);
 }
 
 void slot_check_reset(struct front *front)
 {
-    free_findings(front->slot_check);
-    front->slot_check->period++;
+    slot_check_done(front->slot_check);
     front->slot_check->since_ms = front_now_ms(front);
-}
-
-void slot_check_done(struct slot_check *check)
-{
-    free_findings(check);
-    buf_done(&check->askers);
 }
 
 /* ---- sources ---- */
@@ -105,64 +100,84 @@ void slot_check_count(struct front *front, uint16_t problems, const struct slot_
             struct slot_finding *finding = find_or_add(&check->findings[problem], source);
             finding->count++;
             finding->last_ms = front_now_ms(front);
-            check->failure_count += slot_problem_rows[problem].severity == SLOT_FAILS;
+            check->failure_count += !slot_problem_rows[problem].is_warning;
         }
     }
 }
 
-static struct slot_finding *oldest_of(const struct buf *table)
+/* ---- stems ---- */
+
+/* Returns false if there is no room. */
+static bool note_stem(struct buf *table, struct slice name, unsigned needs)
 {
-    struct slot_finding *findings = (struct slot_finding *)table->data;
-    struct slot_finding *oldest = findings;
-    for (size_t i = 1; i < count_of(table); i++) {
-        oldest = findings[i].last_ms < oldest->last_ms ? &findings[i] : oldest;
+    const size_t count = table->size / sizeof(struct slot_stem);
+    struct slot_stem *stems = (struct slot_stem *)table->data;
+    size_t place = 0;
+    for (size_t end = count; place < end;) {
+        const size_t middle = (place + end) / 2;
+        const bool is_before = slice_compare(stem_slice(&stems[middle].stem), name) < 0;
+        place = is_before ? middle + 1 : place;
+        end = is_before ? end : middle;
     }
-    return oldest;
+    if (place == count || !slice_equal(stem_slice(&stems[place].stem), name)) {
+        if (name.size > 0 && count >= (needs == 0 ? SLOT_STEMS_MAX / 2 : SLOT_STEMS_MAX)) {
+            return false;
+        }
+        (void)buf_extend(table, sizeof *stems);
+        stems = (struct slot_stem *)table->data;
+        memmove(&stems[place + 1], &stems[place], (count - place) * sizeof *stems);
+        stems[place] = (struct slot_stem){.stem.size = (uint8_t)name.size};
+        slice_copy(stems[place].stem.bytes, name);
+    }
+    stems[place].needs |= (uint8_t)needs;
+    return true;
 }
 
-void slot_check_add_asker(struct front *front, const struct slot_source *source)
+void slot_check_note_keys(struct front *front, const struct key_group *group)
 {
-    struct buf *askers = &front->slot_check->askers;
-    struct slot_finding *asker = find(askers, source);
-    if (asker == NULL) {
-        asker = count_of(askers) < SLOT_ASKERS_MAX ? fill(buf_extend(askers, sizeof *asker), source)
-                                                   : fill(oldest_of(askers), source);
+    struct buf *table = &front->slot_check->stems;
+    const unsigned needs = key_group_needs(group);
+    bool has_gaps = group->has_gaps;
+    slot_check_step(front);
+    for (size_t i = 0; i < group->stem_count; i++) {
+        const struct slice stem = stem_slice(&group->stems[i]);
+        if (needs != 0 || stem_is_namespace(stem)) {
+            has_gaps |= !note_stem(table, stem, needs);
+        }
     }
-    asker->count++;
-    asker->last_ms = front_now_ms(front);
-}
-
-bool slot_check_has_asker(const struct front *front, const struct slot_source *source)
-{
-    return find(&front->slot_check->askers, source) != NULL;
+    if (has_gaps && needs != 0) {
+        (void)note_stem(table, slice_of(NULL, 0), needs | STEM_HAS_GAPS);
+    }
 }
 
 /* ---- native requests ---- */
 
-/* Any two slots may end up in different shards, and so may a slot and what only shard 0 has. */
-static bool spans_slots(const struct command *command)
+static void add_keys(struct key_group *group, const struct command *command,
+                     const struct pins *pins)
 {
     struct command_iterator commands = command_iterator_of(command);
-    unsigned first = 0;
-    bool has_slot = false;
     for (struct command one; command_next(&commands, &one);) {
         struct command_slots slots;
-        command_slots_begin(&slots, &one);
-        for (unsigned slot; command_slots_next(&slots, &slot); has_slot = true) {
-            if (has_slot && slot != first) {
-                return true;
+        command_slots_begin(&slots, &one, pins);
+        for (unsigned slot; command_slots_next(&slots, &slot);) {
+            if (slots.is_key) {
+                key_group_add_key(group, pins, slots.key);
+            } else {
+                key_group_add_first_shard(group);
             }
-            first = slot;
         }
     }
-    return false;
 }
 
 void slot_check_native(const struct client_connection *connection, const struct command *command)
 {
     static const uint8_t one_owner[SLOTS + 1];
-    const bool spans = spans_slots(command);
-    if (spans || command_shard(command, one_owner) == SHARD_EACH) {
+    const struct pins *pins = &connection->front->shards->pins;
+    struct key_group group = {.is_strict = true};
+    add_keys(&group, command, pins);
+    slot_check_note_keys(connection->front, &group);
+    const bool spans = group.placed.spans;
+    if (spans || command_shard(command, one_owner, pins) == SHARD_EACH) {
         struct slot_source source = slot_source_of(connection);
         slot_source_set(&source, SLOT_LIBRARY, slice_of_string("native"));
         const char *name =
@@ -170,6 +185,6 @@ void slot_check_native(const struct client_connection *connection, const struct 
         CHECK(name != NULL);
         slot_source_set(&source, SLOT_COMMAND, slice_of_string(name));
         slot_check_count(connection->front,
-                         slot_problem_bit(spans ? SLOT_CROSS_BATCH : SLOT_PER_SHARD), &source);
+                         slot_problem_bit(spans ? SLOT_CROSS_BATCH : SLOT_NATIVE_RANGE), &source);
     }
 }

@@ -3,14 +3,14 @@
  * counts such requests by reason, command and client. The counts are in memory only, and
  * `kvapp client shard check` collects them with KV.SLOTCHECK (shards/redis_cluster/slot_report.c).
  *
- * A cluster client asks for the slots on one connection and uses the keys on others, often at
- * another server. So servers only record who has asked, and the shell removes those clients from
- * the reason plain-client.
+ * Each server also records what the stems of all keys need (redis/state/key_group.h). The shell
+ * derives prefix rules from that.
  */
 #ifndef SHARDS_SLOT_CHECK_H
 #define SHARDS_SLOT_CHECK_H
 
 #include "redis/members.h"
+#include "redis/state/key_group.h"
 #include "redis/state/slot_problems.h"
 
 struct client_connection;
@@ -19,7 +19,7 @@ struct front;
 
 enum {
     SLOT_FINDINGS_MAX = 256, /* for each reason; the last one counts all further clients */
-    SLOT_ASKERS_MAX = 1024,
+    SLOT_STEMS_MAX = 512,    /* Half of them are reserved for stems that have needs. */
     SLOT_TEXT_SIZE = 72,
 };
 
@@ -36,20 +36,21 @@ struct slot_finding {
     struct slot_source source;
 };
 
+struct slot_stem {
+    struct stem stem;
+    uint8_t needs; /* bits of enum stem_need */
+};
+
 struct slot_check {
-    uint32_t period; /* changes whenever counting starts again; 0: it never has */
     uint64_t since_ms;
-    uint64_t failure_count;             /* findings with SLOT_FAILS since the process started */
+    uint64_t failure_count;             /* findings other than warnings since the process started */
     struct buf findings[SLOT_PROBLEMS]; /* struct slot_finding */
-    /* The same for the clients that have asked for the slots. They are also recorded while the
-     * setting is off, because many ask only when they start. */
-    struct buf askers;
-    uint64_t reset_ms; /* the cluster time of the last KV.SLOTCHECK RESET */
+    struct buf stems;                   /* struct slot_stem, sorted */
+    uint64_t reset_ms;                  /* the cluster time of the last KV.SLOTCHECK RESET */
 };
 
 /* Follows the setting. Call it once a turn. */
 void slot_check_step(struct front *front);
-/* Forgets the findings, but not the clients that have asked for the slots. */
 void slot_check_reset(struct front *front);
 void slot_check_done(struct slot_check *check);
 
@@ -60,9 +61,7 @@ struct slot_source slot_source_of(const struct client_connection *connection);
 /* Counts each problem in the set once. */
 void slot_check_count(struct front *front, uint16_t problems, const struct slot_source *source);
 
-/* Records a client that has asked for the slots, and looks one up. The command must be empty. */
-void slot_check_add_asker(struct front *front, const struct slot_source *source);
-bool slot_check_has_asker(const struct front *front, const struct slot_source *source);
+void slot_check_note_keys(struct front *front, const struct key_group *group);
 
 /* Counts the problems of a checked native request. */
 void slot_check_native(const struct client_connection *connection, const struct command *command);

@@ -121,6 +121,10 @@ struct store_feature {
     const struct load_hooks *load;    /* set by the feature that has KV.LOAD */
     const struct wait_queries *waits; /* set by the one with ROW_BLOCKING: commands/waits.h */
     const struct catalog_hooks *catalog;
+
+    /* Called after a shard has copied a change of a library's item:
+     * store/values/shared_libraries.h. `was_loaded`: the old item had a record. */
+    void (*install_library)(struct map *map, struct slice key, bool was_loaded);
 };
 
 /* These call the hook if a feature has it. Otherwise they do nothing, except that features_sort and
@@ -135,6 +139,7 @@ void features_sort(struct store *store, struct reader *arguments, struct reply *
 void features_match_elements(struct store *store, const struct command *command,
                              struct reply *reply);
 const struct command_row *internal_call_row(int64_t number);
+void features_install_library(struct map *map, struct slice key, bool was_loaded);
 
 /* These return a group of hooks, or NULL if no feature has it. */
 const struct effects_hooks *features_effects(void);

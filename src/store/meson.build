@@ -64,6 +64,7 @@ store_sources = store_row_sources + files(
     'sessions/session.c',
     'sessions/session_snapshot.c',
     'slots/ownership.c',
+    'slots/pin_commands.c',
     'slots/records.c',
     'slots/scope.c',
     'slots/shared_items.c',

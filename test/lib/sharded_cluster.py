@@ -109,6 +109,12 @@ class Shards:
     def ask_owner(self, command: str, key: str, *words: Any) -> Any:
         return self.ask(self.owner(key), command, key, *words)
 
+    def change_only(self, number: int, *words: Any) -> None:
+        """Changes the function libraries of one shard, as release 0.8 does."""
+        with self.connect(number) as connection:
+            reply = connection.pipeline([("KV.SPANSLOTS",), ("MULTI",), words, ("EXEC",)])[-1]
+        expect(isinstance(reply, list) and not isinstance(reply[0], resp.Error), words, reply)
+
     # ---- splits ----
 
     def new_servers(self, parent: int, size: int | None = None, witness: bool | None = None,
@@ -134,7 +140,7 @@ class Shards:
         return ["shard", "split", str(parent), *hosts]
 
     def begin_split(self, parent: int, child: Cluster, *words: str) -> None:
-        """Returns immediately. --force is for clusters without `check-slots enforce`."""
+        """Returns immediately. --force is for clusters without check-slots."""
         self.succeed(*self.split_words(parent, child), "--yes", "--force", "--no-wait", *words)
 
     def finish_split(self, child: Cluster, timeout: float = 60) -> None:

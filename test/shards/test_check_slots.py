@@ -9,7 +9,6 @@ from typing import Any
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 
 import native
-import redis
 import resp
 from cluster import Cluster, Environment, Server
 from migrating import Migrate, Redis
@@ -39,21 +38,18 @@ REFUSED: list[tuple[str, str, Requests]] = [
     ("change-in-transaction", "config|set", transaction(("CONFIG", "SET", "lfu-log-factor", 9))),
     ("search-in-transaction", "ft.create", transaction(("FT.CREATE", "i", "SCHEMA", "a", "TAG"))),
     ("search-in-transaction", "evalsha ", [("EVAL", "return redis.call('FT.INFO', 'i')", 0)]),
-    ("sentinel", "sentinel|masters", [("SENTINEL", "MASTERS")]),
+    ("cross-slot-channel", "spublish", transaction(("GET", "b"), ("SPUBLISH", "f", 1))),
 ]
 # These fail only with a second shard.
 COUNTED: list[tuple[str, str, Requests]] = [
     ("undeclared-key", "evalsha " + hashlib.sha1(TWO_KEYS.encode()).hexdigest(),
      [("EVAL", TWO_KEYS, 1, "b", "f")]),
     ("undeclared-key", "evalsha ", [("EVAL_RO", "return redis.call('GET', 'b')", 0)]),
-    ("cross-slot-watch", "set", [("WATCH", "b"), *transaction(("SET", "f", 1))]),
-    ("cross-database", "move", [("MOVE", "b", 2)]),
-    ("cross-database", "copy", [("COPY", "b", "b", "DB", 3)]),
-    ("cross-database", "select", transaction(("GET", "b"), ("SELECT", 1))),
+    ("cross-slot-transaction", "set", [("WATCH", "b"), *transaction(("SET", "f", 1))]),
+    ("cross-slot", "move", [("MOVE", "b", 2)]),
+    ("cross-slot", "copy", [("COPY", "b", "b", "DB", 3)]),
+    ("cross-slot-transaction", "get", transaction(("GET", "b"), ("SELECT", 1), ("GET", "b"))),
     ("search-option", "ft.create", [("FT.CREATE", "j", "SKIPINITIALSCAN", "SCHEMA", "a", "TAG")]),
-    ("per-shard", "keys", [("KEYS", "*")]),
-    ("per-shard", "scan", [("SCAN", 0)]),
-    ("per-shard", "flushall", [("FLUSHALL",)]),
 ]
 ORDINARY: Requests = [
     ("SET", "b", 1), ("GET", "f"), ("MSET", "{u}1", 1, "{u}2", 2), ("WATCH", "{u}1"),
@@ -62,6 +58,9 @@ ORDINARY: Requests = [
     ("EVAL", TWO_KEYS, 1, "{u}1", "{u}2"), ("EVAL", "#!lua\n" + TWO_KEYS, 1, "{u}1", "{u}2"),
     ("SORT", "{u}list", "BY", "{u}w*", "GET", "#"), ("SORT", "list", "BY", "nosort"),
     ("ACL", "SETUSER", "v"), ("CONFIG", "SET", "lfu-log-factor", 8), ("SWAPDB", 2, 3),
+    ("MGET", "b", "f"), ("EXISTS", "b", "f"), ("TOUCH", "b", "f"), ("DEL", "b", "f"),
+    ("UNLINK", "b", "f"), ("KEYS", "*"), ("SCAN", 0), ("FLUSHALL",), ("FUNCTION", "FLUSH"),
+    ("SENTINEL", "MASTERS"), ("EVAL", "return 1", 0),
     ("PUBLISH", "news", 1), ("SELECT", 1), ("MSET", "b", 1, "f", 2), ("KEYS", "*"),
     ("MOVE", "b", 4), ("EVAL", TWO_KEYS, 1, "b", "f"), ("FLUSHDB",),
 ]
@@ -84,9 +83,9 @@ def ask(server: Server, *words: Any) -> Any:
 
 
 def send(server: Server, requests: Requests, name: str = "app") -> list[Any]:
-    """Sends requests as a cluster client does, and returns the errors."""
+    """Returns the errors."""
     with resp.Connection(server.client_address) as connection:
-        connection.pipeline([("CLIENT", "SETNAME", name), ("CLUSTER", "SLOTS")])
+        connection.ask("CLIENT", "SETNAME", name)
         return [reply for reply in connection.pipeline(requests) if isinstance(reply, resp.Error)]
 
 
@@ -101,7 +100,7 @@ def counts(report: Any) -> list[tuple[str, str, int]]:
 
 
 def expect_counted(env: Environment, cluster: Cluster, reason: str, command: str) -> None:
-    findings = check(env, cluster, int(reason != "per-shard"))["findings"]
+    findings = check(env, cluster, 1)["findings"]
     expect_equal([(one["reason"], one["command"][:len(command)], one["user"], one["count"])
                   for one in findings], [(reason, command, "default", 1)])
     expect_equal(check(env, cluster, 0, "reset")["findings"], [])
@@ -125,7 +124,7 @@ def enforce_gives_the_errors_of_a_sharded_cluster(env: Environment) -> None:
         expect(errors, "not refused", requests)
         expect_equal(errors, send(shard, requests))
         expect_counted(env, cluster, reason, command)
-    expect_equal(ask(follower, "MGET", "{b}1", "b"), [None, None])
+    expect_equal(ask(follower, "MGET", "{b}1", "f"), [None, None])
     rename = [("CONFIG", "SET", "changes-stream", "changes")]
     expect_equal(send(follower, rename), send(shard, rename))
     check(env, cluster, 0, "reset")
@@ -137,13 +136,13 @@ def enforce_gives_the_errors_of_a_sharded_cluster(env: Environment) -> None:
 @case()
 def ordinary_requests_pass_and_are_not_counted(env: Environment) -> None:
     cluster = start(env, "count")
-    for mode, advice in ("count", "check-slots enforce"), ("enforce", "ready"):
+    for mode in "count", "enforce":
         set_mode(cluster, mode)
         expect_equal(send(cluster.servers[0], ORDINARY), [])
         expect_equal(env.client(cluster, "put", "k", "v").returncode, 0)
         report = check(env, cluster, 0)
         expect_equal((report["mode"], report["findings"], report["obstacles"]), (mode, [], []))
-        expect(advice in report["next"], "wrong advice", report)
+        expect("ready" in report["next"], "wrong advice", report)
     expect(b"kvapp_slot_violations:0\r" in ask(cluster.servers[0], "INFO"), "something is counted")
 
 
@@ -157,7 +156,7 @@ def enforce_shows_cluster_mode_and_off_undoes_everything(env: Environment) -> No
         expect(b"redis_mode:" + shown in ask(server, "INFO"), "another mode in INFO", mode)
         expect(shown in ask(server, "HELLO"), "another mode in HELLO", mode)
         expect_equal([isinstance(ask(server, *words), resp.Error)
-                      for words in (("CLUSTER", "SLOTS"), ("MGET", "b", "f"))],
+                      for words in (("CLUSTER", "SLOTS"), ("SUNION", "b", "f"))],
                      [mode != "enforce", mode == "enforce"], mode)
     expect(b"kvapp_slot_violations:3\r" in ask(server, "INFO"), "another count")
     report = check(env, cluster, 1)
@@ -170,41 +169,81 @@ def a_request_is_counted_once_even_if_it_waits_for_the_next_batch(env: Environme
     cluster = start(env, "off")
     send(cluster.servers[0], [("CONFIG", "SET", "check-slots", "count"),
                               *[("SET", "b", 1), ("KEYS", "*"), ("BLPOP", "x", "y", 0.001)] * 5])
-    expect_equal(counts(check(env, cluster, 1)),
-                 [("cross-slot", "app", 5), ("per-shard", "app", 5)])
+    expect_equal(counts(check(env, cluster, 1)), [("cross-slot", "app", 5)])
 
 
-@case()
-def a_client_that_never_asks_any_server_for_the_slots_is_reported(env: Environment) -> None:
-    cluster = start(env, "off", 3)
-    first, second, _ = cluster.servers
-    send(first, [], "early")
-    send(first, [], "ioredis-cluster(refresher)")
-    set_mode(cluster, "count")
-    for name, host, database in (("early", 1, 0), ("any", 1, 0), ("plain", 2, 0), ("plain", 2, 0),
-                                 ("other", 2, 1)):
-        with resp.Connection(second.client_address, source=f"127.0.0.{host}") as connection:
-            connection.pipeline([("CLIENT", "SETNAME", name), ("SELECT", database),
-                                 ("CLIENT", "SETINFO", "LIB-NAME", "lib"), ("GET", "b"),
-                                 ("GET", "f")])
-    report = check(env, cluster, 1)
-    expect_equal([(one["reason"], one["name"], one["library"], one["host"], one["count"])
-                  for one in report["findings"]],
-                 [("plain-client", "plain", "lib", "127.0.0.2", 2)])
+def rules(listed: Any) -> list[str]:
+    return [f"{one['rule']} {one['prefix']}" for one in listed]
+
+
+def cached(*keys: str) -> Requests:
+    return transaction(*[("SET", key, 1, "EX", 600) for key in keys])
+
+
+JOBS = transaction(("HSET", "rq:job:17", "a", 1), ("RPUSH", "rq:queue:default", 17))
+BROKER = transaction(("ZADD", "unacked_index", 1, "m"), ("HSET", "unacked", "m", 1))
+PROPOSALS: list[tuple[Requests, list[str]]] = [
+    (JOBS, ["pin rq:"]),
+    (JOBS + cached(":1:b", ":1:f"), ["loose :1:", "pin rq:"]),
+    ([("MSET", "price:b", 1, "price:f", 1)], ["pin price:"]),  # It need not be a cache.
+    ([("WATCH", "c:b"), *cached("c:b", "c:f")], ["pin c:"]),
+    ([("EVAL", TWO_KEYS, 1, "user:1", "order:2")], ["pin order:", "pin user:"]),
+    ([("EVAL", "return redis.call('GET', 'config:a')", 0)], ["pin config:"]),
+    ([("SORT", "list:a", "BY", "weight_*")], ["pin list:", "pin weight_"]),
+    ([("MOVE", "old:a", 1)], ["pin old:"]),
+    # Pinning only one of two keys with the same hash tag would separate them.
+    (JOBS + transaction(("INCR", "rq:{u}"), ("INCR", "stats:{u}")), ["pin rq:", "pin stats:"]),
+    (BROKER + JOBS + cached("page:b", "page:f") + [("SET", "task-meta-4f1c9a", 1)],
+     ["pin ", "spread page:", "loose page:", "spread task-meta-"]),
+    # The prefix "task-" would also spread a key that must be pinned.
+    ([("SET", "task-7", 1), ("SUNION", "task-list", "done")], ["pin "]),
+    # With too many namespaces to record, none is known to be safe.
+    ([("SET", "page:b", 1), ("SUNION", *[f"n{i}:a" for i in range(40)])], ["pin "]),
+]
+
+
+@case(timeout=180)
+def the_proposed_rules_solve_the_findings(env: Environment) -> None:
+    cluster = start(env, "count")
+    server = cluster.servers[0]
+    for requests, wanted in PROPOSALS:
+        expect_equal(send(server, requests), [], requests)
+        expect_equal(rules(check(env, cluster, 1)["proposed_rules"]), wanted, requests)
+        applied = json.loads(env.client(cluster, "--json", "shard", "pins", "apply").stdout)
+        expect_equal(rules(applied["rules"]), wanted)
+        expect_equal(check(env, cluster, 0)["findings"], [], requests)
+        check(env, cluster, 0, "reset")
+        send(server, requests)
+        expect_equal(ask(server, "KV.SLOTCHECK")[3], [], requests)
+        for rule in applied["rules"]:
+            ask(server, "KV.PIN", "REMOVE", rule["prefix"])
+        ask(server, "FLUSHALL")
+        check(env, cluster, 0, "reset")
+
+
+@case(timeout=60)
+def the_proposal_covers_all_servers_and_shows_the_pinned_share(env: Environment) -> None:
+    cluster = start(env, "count", 3)
+    send(cluster.servers[0], JOBS + [("SET", f"page:{i}", 1) for i in range(6)])
+    send(cluster.servers[1], [("SUNION", "tag:b", "tag:f")])
     text = env.client(cluster, "shard", "check").stdout.decode()
-    expect(all(word in text for word in ("plain-client: ", "127.0.0.2", "Next: Fix")), text)
+    expect(all(part in text for part in ("pin    rq:", "pin    tag:", "2 of the 8 keys", "(25%)",
+                                         "shard pins apply")), text)
+    cluster.followers()[0].kill()
+    expect(b"needs the report of" in env.client(cluster, "shard", "pins", "apply").stderr, "applied")
 
 
 @case()
-def redis_py_is_reported_only_without_its_cluster_class(env: Environment) -> None:
-    cluster = start(env, "enforce", 3)
-    host, port = cluster.followers()[0].client_address.split(":")
-    with redis.RedisCluster(host=host, port=int(port)) as client:
-        client.mset_nonatomic({"b": 1, "f": 2})
-    expect_equal(check(env, cluster, 0)["findings"], [])
-    with redis.Redis(host=host, port=int(port), client_name="old") as plain:
-        expect_equal(plain.get("f"), b"2")
-    expect_equal(counts(check(env, cluster, 1)), [("plain-client", "old", 1)])
+def enforce_follows_the_rules(env: Environment) -> None:
+    cluster = start(env, "enforce")
+    server = cluster.servers[0]
+    expect_equal(ask(server, "KV.PIN", "PIN", "rq:", "LOOSE", "c:", "PIN", "c:lock:"), 0)
+    for requests in (JOBS, cached("c:b", "c:f"), [("MSET", "c:b", 1, "c:f", 1)],
+                     [("EVAL", "#!lua\n" + TWO_KEYS, 1, "rq:b", "rq:f")]):
+        expect_equal(send(server, requests), [], requests)
+    for requests in ([("MSET", "rq:{u}", 1, "{u}", 1)], [("MSETNX", "c:b", 1, "c:f", 1)],
+                     [("MSET", "c:b", 1, "c:lock:f", 1)], [("WATCH", "c:b"), *cached("c:b", "c:f")]):
+        expect_equal(send(server, requests)[0].code, "CROSSSLOT", requests)
 
 
 @case()
@@ -216,8 +255,7 @@ def a_function_is_reported_by_its_name_and_user(env: Environment) -> None:
     expect_equal(send(server, [("FUNCTION", "LOAD", library),
                                ("ACL", "SETUSER", "job", "on", ">secret", "~*", "+@all")]), [])
     set_mode(cluster, "enforce")
-    expect(send(server, [("AUTH", "job", "secret"), ("CLUSTER", "SLOTS"),
-                         ("FCALL", "both", 1, "b")]), "not refused")
+    expect(send(server, [("AUTH", "job", "secret"), ("FCALL", "both", 1, "b")]), "not refused")
     expect_equal([(one["reason"], one["command"], one["user"])
                   for one in check(env, cluster, 1)["findings"]],
                  [("cross-slot-script", "fcall both", "job")])
@@ -240,11 +278,11 @@ def native_batches_and_listings_are_counted_but_never_refused(env: Environment) 
 def the_number_of_findings_is_bounded_and_no_request_is_lost(env: Environment) -> None:
     cluster = start(env, "count")
     send(cluster.servers[0], [request for i in range(1500) for request in (
-        ("CLIENT", "SETNAME", f"client{i}"), ("CLUSTER", "SLOTS"), ("MGET", "b", "f"))])
+        ("CLIENT", "SETNAME", f"client{i}"), ("SUNION", f"a{i % 40}-b{i // 40}:b", "f"))])
     findings = [one for one in check(env, cluster, 1)["findings"] if one["reason"] == "cross-slot"]
     expect(len(findings) < 500 and findings[0]["command"] == "(others)", "", len(findings))
     expect_equal(sum(one["count"] for one in findings), 1500)
-    expect(len(ask(cluster.servers[0], "KV.SLOTCHECK")[3]) < 1500, "all clients are remembered")
+    expect(len(ask(cluster.servers[0], "KV.SLOTCHECK")[4]) < 1000, "all stems are remembered")
 
 
 @case()
@@ -268,7 +306,7 @@ def the_setting_survives_a_failover_and_a_restart(env: Environment) -> None:
     cluster = start(env, "enforce", 3)
     leader = cluster.wait_leader()
     for server in cluster.servers:
-        send(server, [("MGET", "b", "f")])
+        send(server, [("SUNION", "b", "f")])
     expect_equal(counts(check(env, cluster, 1)), [("cross-slot", "app", 3)])
     expect_equal(env.client(cluster, "snapshot").returncode, 0)
     leader.kill()
@@ -282,14 +320,14 @@ def the_setting_survives_a_failover_and_a_restart(env: Environment) -> None:
     cluster.start()
     cluster.wait_equal()
     expect_equal(check(env, cluster, 0)["mode"], "enforce")
-    expect_equal(ask(leader, "MGET", "b", "f").code, "CROSSSLOT")
+    expect_equal(ask(leader, "SUNION", "b", "f").code, "CROSSSLOT")
 
 
 @case()
 def shards_ignore_the_setting(env: Environment) -> None:
     shards = Shards(env, 2).start()
     shards.succeed("config", "set", "check-slots", "count")
-    expect_equal(shards.ask(0, "MGET", "b", "f").code, "CROSSSLOT")
+    expect_equal(shards.ask(0, "SUNION", "b", "f").code, "CROSSSLOT")
     expect(b"has shards already" in shards.run("shard", "check").stderr, "no reason")
     expect(b"Usage: kvapp client shard check" in shards.run("shard", "check", "x").stderr, "usage")
 

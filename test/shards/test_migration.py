@@ -98,7 +98,7 @@ def keys_functions_and_users_arrive_and_no_write_is_lost_at_the_cut_over(env: En
                                               ("CONFIG", "GET", "maxmemory-policy")]),
                          [b"OK", 7, [b"maxmemory-policy", b"volatile-ttl"]])
     shards.ask(1, "SET", KEYS[1], "later")
-    shards.ask(1, "FUNCTION", "FLUSH")
+    shards.change_only(1, "FUNCTION", "FLUSH")
     migrate(env, shards, url, "--verify").expect_exit(
         1, f"key:{KEYS[1]}: in database 0: only in the cluster", "library:shop: missing in shard 1")
 

@@ -358,7 +358,7 @@ def a_large_value_is_imported_at_every_stage_of_the_first_split(env: Environment
 
     shards.succeed("config", "set", "check-slots", "enforce")
     expect_import()
-    shards.begin_split(0, child, "--accept", "plain-client:127.0.0.1")  # for the LRANGE
+    shards.begin_split(0, child)
     expect_import()
     child.start(wait=False)
     shards.finish_split(child)

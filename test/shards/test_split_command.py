@@ -48,7 +48,7 @@ def a_preview_changes_nothing(env: Environment) -> None:
     shards = Shards(env, 0).start()
     fill(shards, KEYS)
     words = ["shard", "split", "0", "127.0.0.2", "127.0.0.2", "--witness", "127.0.0.3:7000"]
-    expect_in("check-slots enforce", refusal(shards, *words, "--yes"))
+    expect_in("check-slots count", refusal(shards, *words, "--yes"))
     shards.succeed("config", "set", "check-slots", "enforce")
     expect_in("add --yes", refusal(shards, *words))
     said = shards.succeed(*words, "--dry-run", "--yes")

@@ -50,10 +50,10 @@ def a_split_is_refused_until_each_finding_is_accepted(env: Environment) -> None:
     shards = Shards(env, 0).start()
     shards.succeed("config", "set", "check-slots", "enforce")
     with shards.connect(0) as connection:
-        connection.pipeline([("CLIENT", "SETNAME", "shop"), ("MOVE", "a", 1), ("KEYS", "*")])
+        connection.pipeline([("MOVE", "a", 1), ("SORT", "a", "BY", "w*")])
     names = re.findall(r"--accept (\S+)", try_split(shards, 1))[0]
-    expect_equal(names, "cross-database:move,plain-client:shop")
-    expect(names in try_split(shards, 1, "--accept", "cross-database:move"), "one is left")
+    expect_equal(names, "cross-slot:move,sort-pattern:sort")
+    expect(names in try_split(shards, 1, "--accept", "cross-slot:move"), "one is left")
     try_split(shards, 1, "--accept", "*")
     try_split(shards, 0, "--accept", names)
     shards.succeed("shard", "check", "reset")

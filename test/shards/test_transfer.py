@@ -43,7 +43,7 @@ def a_file_is_imported_into_the_shards_and_exported_as_one(env: Environment) -> 
         expect_equal(part, {(database, key): value for (database, key), value in wanted.items()
                             if number == (0 if database else shards.owner(key))})
         expect_equal(shards.ask(number, "FCALL", "seven", 0), 7)
-    shards.ask(2, "FUNCTION", "FLUSH")
+    shards.change_only(2, "FUNCTION", "FLUSH")
     output = tool(env, 0, "import", "--cluster", shards.text, dump)
     expect("cluster: 101 keys" in output, "existing keys were not noticed", output)
     expect_equal(shards.ask(2, "FCALL", "seven", 0), 7, "the missing library")
@@ -90,7 +90,7 @@ def an_export_names_what_it_leaves_out_and_needs_every_shard(env: Environment) -
     shards, path = Shards(env, 2).start(), os.path.join(env.folder, "all.rdb")
     expect_equal(shards.ask(0, "CONFIG", "SET", "changes-stream", "__shard__:changes"), b"OK")
     for number in 0, 1:
-        shards.ask(number, "FUNCTION", "LOAD", f"{LIBRARY} -- {number}")
+        shards.change_only(number, "FUNCTION", "LOAD", f"{LIBRARY} -- {number}")
         shards.ask(number, "SET", shards.key_of(number), 1)
     output = tool(env, 1, "export", "--cluster", shards.text, path)
     expect("library:" in output and "key:__shard__:changes" in output and not os.path.exists(path),

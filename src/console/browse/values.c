@@ -52,7 +52,8 @@ static void explain_missing(struct query *query, struct slice key)
     const struct shards *shards = query->viewer.connection->front->shards;
     const bool has_slot =
         shards->directory != NULL && query->viewer.database == 0 && !key_is_local(key);
-    const unsigned owner = has_slot ? shards->directory->owners[key_slot(key)] : shards->number;
+    const unsigned owner =
+        has_slot ? shards->directory->owners[pins_slot(&shards->pins, key)] : shards->number;
     if (owner == shards->number) {
         reply_fail(query, 404, "this key does not exist");
         return;

@@ -2,25 +2,29 @@
 #ifndef REDIS_STATE_REQUEST_SLOTS_H
 #define REDIS_STATE_REQUEST_SLOTS_H
 
-#include "base/slots.h"
+#include "base/pins.h"
 #include "redis/state/handlers.h"
 
 /* Iterates over the slots of a request's keys or shard channels. Keys outside database 0 have none,
- * and neither have local keys. */
+ * and neither have local keys. Pinned keys have SLOT_OF_FIRST_SHARD. */
 struct request_slots {
     const struct slice *arguments;
     struct key_places places;
+    const struct pins *pins;
+    struct slice key; /* or channel, that has the last slot */
     size_t next;
     bool has_channels;
 };
 
 static inline void request_slots_begin(struct request_slots *slots, const struct command_row *row,
-                                       const struct resp_request *request, uint8_t database)
+                                       const struct resp_request *request, uint8_t database,
+                                       const struct pins *pins)
 {
     const bool has_channels = (row->flags & ROW_PUBSUB) != 0;
     slots->arguments = request->arguments;
     slots->places =
         database == 0 || has_channels ? redis_key_places(row, request) : (struct key_places){0};
+    slots->pins = pins;
     slots->next = 0;
     slots->has_channels = has_channels;
 }
@@ -31,7 +35,8 @@ static inline bool request_slots_next(struct request_slots *slots, unsigned *ret
     while (slots->next < key_places_count(&slots->places)) {
         const struct slice key = slots->arguments[key_places_at(&slots->places, slots->next++)];
         if (slots->has_channels || !key_is_local(key)) {
-            *ret_slot = key_slot(key);
+            slots->key = key;
+            *ret_slot = slots->has_channels ? key_slot(key) : pins_slot(slots->pins, key);
             return true;
         }
     }

@@ -78,7 +78,7 @@ bool script_slots_rejected(struct kvapp_node *node, const struct request *reques
                            struct slice bytes)
 {
     const struct shard_state *shard = &kv_map_unchecked(node_kv(node))->shard;
-    if (!shard->is_set || !shard->has_children || script_request_foreign_slot(bytes, shard) < 0) {
+    if (!shard_state_has_lost_keys(shard) || script_request_foreign_slot(bytes, shard) < 0) {
         return false;
     }
     request_queue_take(write_queue_scripts(node->queue));

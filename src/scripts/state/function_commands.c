@@ -7,9 +7,12 @@
 
 #include "base/glob.h"
 #include "base/pause.h"
+#include "scripts/state/publish.h"
 #include "store/commands/arguments.h"
 #include "store/commands/call.h"
+#include "store/slots/shared_items.h"
 #include "store/values/savepoint.h"
+#include "store/values/shared_libraries.h"
 #include "types/rdb/write.h"
 
 struct library_limits {
@@ -30,77 +33,55 @@ static const struct library_limits *limits_of(const struct store *store)
 
 /* ---- changing several libraries at once ---- */
 
+static bool has_option(const struct store *store, enum library_option option)
+{
+    return (store->random & option) != 0;
+}
+
 static void end_change(struct store *store, struct savepoint *savepoint, bool is_kept)
 {
     (is_kept ? savepoint_release : savepoint_rollback)(savepoint, &store->map);
+    if (is_kept && has_option(store, LIBRARY_IS_SHARED)) {
+        shared_items_update_version(&store->map);
+    }
 }
 
 static void clear_all(struct store *store)
 {
-    map_select(&store->map, FUNCTIONS_DATABASE);
-    (void)map_clear(&store->map);
-    map_select(&store->map, LIBRARIES_DATABASE);
-    (void)map_clear(&store->map);
+    libraries_clear(&store->map);
+    if (has_option(store, LIBRARY_IS_SHARED)) {
+        libraries_publish_flush(&store->map);
+    }
 }
 
-/* Deletes a library with its functions. Returns false if there is none. */
-static bool delete_library(struct store *store, struct slice name)
+/* Whether a client may load this library again, since it sends each change to every shard. */
+static bool is_repeated(const struct store *store, struct slice name, struct slice record)
 {
-    struct item library_room;
-    map_select(&store->map, LIBRARIES_DATABASE);
-    const struct item *library = map_find(&store->map, name, &library_room);
-    if (library == NULL) {
-        return false;
-    }
-    struct reader record = reader_of(library->value);
-    (void)reader_sized(&record);
-    struct library_function function;
-    map_select(&store->map, FUNCTIONS_DATABASE);
-    while (library_next_function(&record, &function)) {
-        uint8_t key[FUNCTION_NAME_SIZE_MAX];
-        struct item room;
-        const struct item *item =
-            function_name_is_valid(function.name)
-                ? map_find(&store->map, function_key(function.name, key), &room)
-                : NULL;
-        if (item != NULL) { /* Two names may differ only in the case of their letters. */
-            map_delete(&store->map, item);
-        }
-    }
-    map_select(&store->map, LIBRARIES_DATABASE);
-    map_delete(&store->map, library);
-    return true;
+    struct item room;
+    const struct item *item = map_find_stored(&store->map, LIBRARIES_DATABASE, name, &room);
+    return has_option(store, LIBRARY_MAY_REPEAT) && item != NULL &&
+           slice_equal(item->value, record);
 }
 
 /* Adds a function, or puts an error if another library has it. */
 static bool add_function(struct store *store, struct slice library,
                          const struct library_function *function)
 {
-    uint8_t room[FUNCTION_NAME_SIZE_MAX];
     if (!function_name_is_valid(function->name)) {
         return fail(store, "ERR the record of a library is malformed");
     }
-    const struct slice key = function_key(function->name, room);
-    struct item_place place;
-    const struct item *item = map_locate(&store->map, key, &place);
-    if (item != NULL) {
-        struct reader reader = reader_of(item->value);
-        (void)reader_u8(&reader);
-        (void)reader_sized(&reader);
-        if (!slice_equal(reader_bytes(&reader, reader.left), library)) {
-            return fail_with(store, "ERR Function %.*s already exists", SLICE_ARGS(function->name));
-        }
+    const struct slice owner = function_library(&store->map, function->name);
+    if (owner.size > 0 && !slice_equal(owner, library)) {
+        return fail_with(store, "ERR Function %.*s already exists", SLICE_ARGS(function->name));
     }
-    buf_clear(&store->value);
-    buf_put_u8(&store->value, function->flags);
-    buf_put_sized(&store->value, function->name);
-    buf_append_slice(&store->value, library);
-    map_put(&store->map, &place, key, buf_slice(&store->value), 0);
+    function_store(&store->map, library, function);
     return true;
 }
 
-/* Adds a library: its name, sized, and its record. Puts an error if that is not possible. */
-static bool add_library(struct store *store, struct slice bytes, bool replaces)
+/* Adds a library: its name, sized, and its record. Puts an error if that is not possible.
+ * `replaces_elsewhere` applies to the other shards. */
+static bool add_library(struct store *store, struct slice bytes, bool replaces,
+                        bool replaces_elsewhere)
 {
     struct reader reader = reader_of(bytes);
     const struct slice name = reader_sized(&reader);
@@ -110,17 +91,18 @@ static bool add_library(struct store *store, struct slice bytes, bool replaces)
         return fail(store, "ERR a library can only be loaded by Redis's protocol: redis-cli -x "
                            "FUNCTION LOAD < FILE");
     }
-    if (text.size > limits_of(store)->text_size || record.size > limits_of(store)->record_size) {
+    const bool is_shared = has_option(store, LIBRARY_IS_SHARED);
+    if (text.size > limits_of(store)->text_size || record.size > limits_of(store)->record_size ||
+        (is_shared && record.size > SHARED_VALUE_SIZE_MAX - SHARED_LIBRARY_HEADER_SIZE)) {
         note_limit(store);
         return fail(store, "ERR the library is too large");
     }
-    if (replaces) {
-        (void)delete_library(store, name);
+    if (replaces || is_repeated(store, name, record)) {
+        (void)library_delete(&store->map, name);
     } else if (library_exists(&store->map, name)) {
         return fail_with(store, "ERR Library '%.*s' already exists", SLICE_ARGS(name));
     }
     struct library_function function;
-    map_select(&store->map, FUNCTIONS_DATABASE);
     while (library_next_function(&reader, &function)) {
         pause_point(WORK_KEY);
         if (!add_function(store, name, &function)) {
@@ -131,6 +113,9 @@ static bool add_library(struct store *store, struct slice bytes, bool replaces)
         return fail(store, "ERR the record of a library is malformed");
     }
     map_put_in(&store->map, LIBRARIES_DATABASE, name, record);
+    if (is_shared) {
+        library_publish(&store->map, name, record, replaces_elsewhere);
+    }
     pause_point(record.size);
     return true;
 }
@@ -168,7 +153,7 @@ static void execute_load(struct store *store, struct reader *arguments, struct r
     }
     struct savepoint before;
     savepoint_begin(&before, &store->map);
-    const bool is_added = add_library(store, library, replaces) && fits_limits(store);
+    const bool is_added = add_library(store, library, replaces, replaces) && fits_limits(store);
     if (is_added) {
         struct reader reader = reader_of(library);
         reply_put_bytes(&store->page, reader_sized(&reader));
@@ -186,8 +171,8 @@ static bool give_way(struct store *store, enum restore_policy policy, struct sli
 {
     struct reader reader = reader_of(library);
     const struct slice name = reader_sized(&reader);
-    if (policy == RESTORE_REPLACE) {
-        (void)delete_library(store, name);
+    if (policy == RESTORE_REPLACE || is_repeated(store, name, slice_of(reader.at, reader.left))) {
+        (void)library_delete(&store->map, name);
     }
     return !library_exists(&store->map, name) ||
            fail_with(store, "ERR Library %.*s already exists", SLICE_ARGS(name));
@@ -205,7 +190,7 @@ static bool restore(struct store *store, enum restore_policy policy, struct read
         }
     }
     while (libraries.left > 0) {
-        if (!add_library(store, reader_sized(&libraries), false)) {
+        if (!add_library(store, reader_sized(&libraries), false, policy == RESTORE_REPLACE)) {
             return false;
         }
     }
@@ -235,7 +220,15 @@ static void execute_restore(struct store *store, struct reader *arguments, struc
 static void execute_delete(struct store *store, struct reader *arguments, struct reply *)
 {
     (void)reader_sized(arguments); /* the word DELETE */
-    if (delete_library(store, reader_sized(arguments))) {
+    const struct slice name = reader_sized(arguments);
+    struct map *map = &store->map;
+    const bool is_found = library_delete(map, name) ||
+                          (has_option(store, LIBRARY_WAS_FOUND) && function_name_is_valid(name));
+    if (is_found && has_option(store, LIBRARY_IS_SHARED)) {
+        library_publish(map, name, slice_of(NULL, 0), true);
+        shared_items_update_version(map);
+    }
+    if (is_found || (has_option(store, LIBRARY_MAY_REPEAT) && library_was_deleted(map, name))) {
         reply_put_ok(&store->page);
     } else {
         (void)fail(store, "ERR Library not found");
@@ -256,6 +249,7 @@ static void execute_flush(struct store *store, struct reader *arguments, struct 
         (void)fail(store, "ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
     } else {
         clear_all(store);
+        shared_items_update_version(&store->map);
         reply_put_ok(&store->page);
     }
 }

@@ -109,3 +109,62 @@ bool library_next(const struct map *map, struct slice after, struct slice *ret_n
     }
     return item != NULL;
 }
+
+struct slice function_library(const struct map *map, struct slice name)
+{
+    uint8_t room[FUNCTION_NAME_SIZE_MAX];
+    struct slice value;
+    if (!function_name_is_valid(name) ||
+        !find(map, FUNCTIONS_DATABASE, function_key(name, room), &value)) {
+        return slice_of(NULL, 0);
+    }
+    struct reader reader = reader_of(value);
+    (void)reader_u8(&reader);
+    (void)reader_sized(&reader);
+    return reader_bytes(&reader, reader.left);
+}
+
+/* ---- changing the state ---- */
+
+void libraries_clear(struct map *map)
+{
+    map_select(map, FUNCTIONS_DATABASE);
+    (void)map_clear(map);
+    map_select(map, LIBRARIES_DATABASE);
+    (void)map_clear(map);
+}
+
+bool library_delete(struct map *map, struct slice name)
+{
+    struct item library_room;
+    map_select(map, LIBRARIES_DATABASE);
+    const struct item *library = map_find(map, name, &library_room);
+    if (library == NULL) {
+        return false;
+    }
+    struct reader record = reader_of(library->value);
+    (void)reader_sized(&record);
+    map_select(map, FUNCTIONS_DATABASE);
+    for (struct library_function function; library_next_function(&record, &function);) {
+        uint8_t key[FUNCTION_NAME_SIZE_MAX];
+        struct item room;
+        /* Two names may differ only in case, and a library of shard 0 may have taken the name. */
+        if (slice_equal(function_library(map, function.name), name)) {
+            map_delete(map, map_find(map, function_key(function.name, key), &room));
+        }
+    }
+    map_select(map, LIBRARIES_DATABASE);
+    map_delete(map, library);
+    return true;
+}
+
+void function_store(struct map *map, struct slice library, const struct library_function *function)
+{
+    uint8_t room[FUNCTION_NAME_SIZE_MAX];
+    struct buf value = {0};
+    buf_put_u8(&value, function->flags);
+    buf_put_sized(&value, function->name);
+    buf_append_slice(&value, library);
+    map_put_in(map, FUNCTIONS_DATABASE, function_key(function->name, room), buf_slice(&value));
+    buf_done(&value);
+}

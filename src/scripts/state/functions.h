@@ -88,4 +88,17 @@ bool library_exists(const struct map *map, struct slice name);
 bool library_next(const struct map *map, struct slice after, struct slice *ret_name,
                   struct slice *ret_record);
 
+/* ---- changes, which select the internal databases ---- */
+
+void libraries_clear(struct map *map);
+
+/* Deletes a library with its functions. Returns false if there is none. */
+bool library_delete(struct map *map, struct slice name);
+
+/* Gives a function, whose name must be valid, to a library. */
+void function_store(struct map *map, struct slice library, const struct library_function *function);
+
+/* Returns the library that has a function, or an empty slice. */
+struct slice function_library(const struct map *map, struct slice name);
+
 #endif

@@ -308,10 +308,10 @@ static bool answer_script(struct lua_interpreter *interpreter, struct script_sta
 static void report_slot_problems(const struct script_state *state, const char *user,
                                  bool is_function, struct slice name)
 {
-    if (state->slots.is_counted && state->slots.problems != 0 &&
-        state->services.on_slot_problems != NULL) {
+    if (state->slots.is_counted && state->services.on_slot_problems != NULL) {
         const struct script_findings findings = {
-            .problems = state->slots.problems,
+            .problems = script_slots_problems(&state->slots),
+            .keys = &state->slots.keys,
             .is_function = is_function,
             .name = name,
             .user = user,

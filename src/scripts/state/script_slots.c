@@ -6,23 +6,36 @@
 #include "store/slots/ownership.h"
 #include "store/slots/scope.h"
 
-enum { DECLARED_NONE = SLOTS, DECLARED_SEVERAL };
-
 void script_slots_begin(struct script_slots *slots, const struct map *map, uint8_t database,
                         const struct slice *keys, size_t key_count)
 {
-    *slots = (struct script_slots){
-        .is_counted =
-            map->settings[SETTING_CHECK_SLOTS].number != SLOT_CHECK_OFF && !map->shard.is_set,
-        .declared = DECLARED_NONE,
-    };
-    for (size_t i = 0; slots->is_counted && database == 0 && i < key_count; i++) {
+    memset(slots, 0, offsetof(struct script_slots, keys));
+    slots->is_counted =
+        map->settings[SETTING_CHECK_SLOTS].number != SLOT_CHECK_OFF && !map->shard.is_set;
+    if (!slots->is_counted) {
+        return;
+    }
+    key_group_clear(&slots->keys);
+    for (size_t i = 0; database == 0 && i < key_count; i++) {
         if (!key_is_local(keys[i])) {
-            const unsigned slot = key_slot(keys[i]);
-            const bool is_same = slots->declared == DECLARED_NONE || slots->declared == slot;
-            slots->declared = is_same ? slot : DECLARED_SEVERAL;
+            key_group_add_key(&slots->keys, &map->shard.pins, keys[i]);
         }
     }
+    if (!slots->keys.placed.has_slot) {
+        key_group_add_first_shard(&slots->keys);
+    }
+    slots->keys.is_strict = true;
+    slots->declares_several = slots->keys.placed.spans;
+}
+
+uint16_t script_slots_problems(const struct script_slots *slots)
+{
+    const uint16_t causes =
+        slot_problem_bit(SLOT_CROSS_SCRIPT) | slot_problem_bit(SLOT_SORT_PATTERN);
+    /* If the declared keys have several slots, the request was counted for that already. */
+    const bool has_undeclared =
+        slots->keys.placed.spans && !slots->declares_several && (slots->problems & causes) == 0;
+    return slots->problems | (has_undeclared ? slot_problem_bit(SLOT_UNDECLARED_KEY) : 0);
 }
 
 /* Notes that the script breaks a rule of shards. Returns whether it must be stopped. */
@@ -40,18 +53,10 @@ bool script_slots_confine(struct script_slots *slots, const struct map *map, uns
     }
     slots->is_confined = (flags & FUNCTION_ALLOW_CROSS_SLOT) == 0;
     slots->has_slot = first_key.data != NULL && !key_is_local(first_key);
-    slots->slot = key_slot(first_key);
+    slots->slot = pins_slot(&map->shard.pins, first_key);
     return (flags & FUNCTION_NO_CLUSTER) == 0 || !refuses(slots, map, SLOT_NO_CLUSTER) ||
            WITH_ERROR(false, writer,
                       "ERR Can not run script on cluster, 'no-cluster' flag is set.");
-}
-
-/* Clients send a script to the shard of its declared keys. If those have several slots, the request
- * was counted for that already. */
-static bool may_be_foreign(const struct script_slots *slots, unsigned slot)
-{
-    return slots->declared == DECLARED_NONE ||
-           (!slots->is_confined && slots->declared != DECLARED_SEVERAL && slots->declared != slot);
 }
 
 const char *script_slots_check(struct script_slots *slots, const struct map *map, uint8_t database,
@@ -66,16 +71,14 @@ const char *script_slots_check(struct script_slots *slots, const struct map *map
                "own";
     }
     if (slots->is_counted) {
-        slots->problems |=
-            slot_problems_of_command(row, request, database, slots->declared != DECLARED_NONE);
+        slots->problems |= slot_problems_of_command(row, request, database, &map->shard.pins);
+        key_group_add_request(&slots->keys, &map->shard.pins, row, request, database);
     }
     struct request_slots used;
-    request_slots_begin(&used, row, request, database);
+    request_slots_begin(&used, row, request, database, &map->shard.pins);
     for (unsigned slot; request_slots_next(&used, &slot); slots->has_slot = true) {
-        if (slots->is_counted) {
-            slots->problems |=
-                may_be_foreign(slots, slot) ? slot_problem_bit(SLOT_UNDECLARED_KEY) : 0;
-        } else if (!shard_state_owns(&map->shard, slot) && !MUTATION(ignore_ownership)) {
+        if (!slots->is_counted && !shard_state_owns(&map->shard, slot) &&
+            !MUTATION(ignore_ownership)) {
             return "Script attempted to access a non local key in a cluster node: give all its "
                    "keys the same hash tag";
         }

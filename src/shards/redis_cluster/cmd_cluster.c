@@ -3,7 +3,6 @@
 #include "redis/execute.h"
 #include "redis/members.h"
 #include "server/connections/front.h"
-#include "shards/redis_cluster/slot_report.h"
 #include "shards/shards.h"
 #include "store/encoding/shard_directory.h"
 
@@ -190,7 +189,6 @@ static void put_node_line(const struct front *front, unsigned number,
 static void cmd_cluster_nodes(const struct handler_call *call)
 {
     struct buf text = {0};
-    slot_report_asked(call);
     for (unsigned number = 0; number < topology_count(call->front); number++) {
         struct topology_shard shard;
         topology_describe(call->front, number, &shard);
@@ -295,7 +293,6 @@ static size_t count_ranges(const struct front *front, unsigned number)
 
 static void cmd_cluster_slots(const struct handler_call *call)
 {
-    slot_report_asked(call);
     if (!check_primary(call)) {
         return;
     }
@@ -338,7 +335,6 @@ static void put_shard(const struct handler_call *call, unsigned number)
 
 static void cmd_cluster_shards(const struct handler_call *call)
 {
-    slot_report_asked(call);
     if (!check_primary(call)) {
         return;
     }

@@ -20,6 +20,7 @@ void moved_put_error(const struct front *front, unsigned slot, const struct resp
 static struct shard_state own_slots(const struct shards *shards)
 {
     struct shard_state own = {.is_set = true};
+    pins_copy(&own.pins, &shards->pins);
     for (unsigned slot = 0; slot <= SLOT_OF_FIRST_SHARD; slot++) {
         shard_state_set(&own, slot, shards->directory->owners[slot] == shards->number);
     }

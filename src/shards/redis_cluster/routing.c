@@ -2,11 +2,11 @@
  * Sends the clients of a sharded cluster to the shard that owns their keys, as Redis Cluster does.
  * The check comes before a request is queued or executed, so MOVED means that nothing happened.
  *
- * With the setting check-slots, a cluster without shards makes the same checks. It has no
- * directory, and slot_report_refuses decides whether a broken rule is an error.
+ * With the setting check-slots, a cluster without shards makes similar checks: slot_report.h.
  */
 #include "redis/execute.h"
 #include "redis/state/request_slots.h"
+#include "shards/redis_cluster/functions.h"
 #include "shards/redis_cluster/moved.h"
 #include "shards/redis_cluster/slot_report.h"
 #include "shards/shards.h"
@@ -41,6 +41,9 @@ static enum redis_taken wait_or_refuse(const struct handler_call *call)
 
 static enum redis_taken redirect(const struct handler_call *call, unsigned slot)
 {
+    if (slot == SLOT_OF_FIRST_SHARD) {
+        return WITH_ERROR(REDIS_REJECTED, call->writer, "ERR the key is pinned to shard 0");
+    }
     moved_put_error(call->front, slot, call->writer);
     return REDIS_REJECTED;
 }
@@ -55,18 +58,18 @@ static enum redis_taken check_keys(const struct handler_call *call)
     bool has_slot = transaction->has_slot;
     bool spans = false;
     int foreign = -1;
-    request_slots_begin(&slots, call->row, call->request, redis_database(redis));
+    if (!shards->is_sharded) {
+        return REDIS_NOT_HANDLED;
+    }
+    request_slots_begin(&slots, call->row, call->request, redis_database(redis), &shards->pins);
     for (unsigned slot; request_slots_next(&slots, &slot); has_slot = true) {
         first = has_slot ? first : slot;
         spans |= slot != first;
-        if (foreign < 0 && shards->is_sharded &&
-            shards->directory->owners[slot] != shards->number) {
+        if (foreign < 0 && shards->directory->owners[slot] != shards->number) {
             foreign = (int)slot;
         }
     }
-    const enum slot_problem problem =
-        redis->mode == REDIS_MODE_MULTI ? SLOT_CROSS_TRANSACTION : SLOT_CROSS_REQUEST;
-    if (spans && !redis->may_span_slots && slot_report_refuses(call, problem)) {
+    if (spans && !redis->may_span_slots) {
         return WITH_ERROR(REDIS_REJECTED, call->writer,
                           "CROSSSLOT Keys in request don't hash to the same slot");
     }
@@ -100,8 +103,9 @@ static enum redis_taken check_change(const struct handler_call *call)
 {
     if (call->redis->mode == REDIS_MODE_MULTI && slot_report_refuses(call, SLOT_SHARED_CHANGE)) {
         return WITH_ERROR(REDIS_REJECTED, call->writer,
-                          "ERR with shards, users and settings cannot change in a transaction: "
-                          "send the command on its own");
+                          "ERR with shards, %s cannot change in a transaction: "
+                          "send the command on its own",
+                          row_changes_libraries(call->row) ? "functions" : "users and settings");
     }
     return pipeline_batch_is_empty(&call->redis->batch) ? REDIS_NOT_HANDLED : REDIS_NEXT_BATCH;
 }
@@ -109,7 +113,7 @@ static enum redis_taken check_change(const struct handler_call *call)
 static enum redis_taken check_local(const struct handler_call *call)
 {
     const struct shards *shards = call->front->shards;
-    if (strcmp(call->row->group, "sentinel") == 0 && slot_report_refuses(call, SLOT_SENTINEL)) {
+    if (strcmp(call->row->group, "sentinel") == 0 && shards->is_sharded) {
         return WITH_ERROR(REDIS_REJECTED, call->writer,
                           "ERR Sentinel does not work with shards: use a Redis Cluster client");
     }
@@ -127,7 +131,9 @@ static enum redis_taken before(struct handler_call *call)
         if (slot_check_mode(call->front) == SLOT_CHECK_OFF) {
             return REDIS_NOT_HANDLED;
         }
-        slot_report_begin(call);
+        if (slot_report_begin(call) == REDIS_REJECTED) {
+            return REDIS_REJECTED;
+        }
     }
     if (shards->obstacle != NULL && needs_shard(call->row)) {
         return wait_or_refuse(call);
@@ -135,7 +141,8 @@ static enum redis_taken before(struct handler_call *call)
     if (!redis_needs_store(call->row)) {
         return check_local(call);
     }
-    if ((call->row->flags & (ROW_CHANGES_USERS | ROW_CHANGES_SETTINGS)) != 0) {
+    if ((call->row->flags & (ROW_CHANGES_USERS | ROW_CHANGES_SETTINGS)) != 0 ||
+        functions_are_shared(call, call->row)) {
         return check_change(call);
     }
     return check_keys(call);
@@ -145,6 +152,12 @@ static bool watches(const struct redis_connection *redis)
 {
     const struct front *front = redis->connection->front;
     return front->shards->is_sharded || slot_check_mode(front) != SLOT_CHECK_OFF;
+}
+
+static void taken(const struct handler_call *call)
+{
+    slot_report_taken(call);
+    functions_share(call);
 }
 
 static bool submit(struct client_connection *connection, const struct request *request,
@@ -177,9 +190,10 @@ const struct redis_hooks shards_hooks = {
     .init = init,
     .step = moved_step,
     .reset = reset,
+    .closed = slot_report_closed,
     .watches = watches,
     .before = before,
-    .taken = slot_report_taken,
+    .taken = taken,
     .submit = submit,
     .redirect_batch = moved_redirect_batch,
 };

@@ -1,11 +1,15 @@
 #include "shards/redis_cluster/slot_report.h"
 
+#include "base/memory.h"
 #include "base/slots.h"
 #include "redis/replicas/replication.h"
 #include "redis/state/request_slots.h"
 #include "shards/shards.h"
 #include "shards/slot_check.h"
 #include "store/records/source.h"
+#include "store/slots/pin_commands.h"
+
+#include <stdlib.h>
 
 static struct slot_source client_of(const struct handler_call *call)
 {
@@ -17,49 +21,113 @@ static struct slot_source client_of(const struct handler_call *call)
 
 /* ---- requests ---- */
 
-/* Counts a connection once in each period. kvapp's own tools find the shards without CLUSTER. */
-static void note_key_use(const struct handler_call *call)
+static enum redis_taken check_span(const struct handler_call *call, enum slot_problem problem)
 {
-    struct redis_connection *redis = call->redis;
-    if (redis->slot_period == call->front->slot_check->period || redis->may_span_slots ||
-        call->connection->console.is_active) {
-        return;
-    }
-    redis->slot_period = call->front->slot_check->period;
-    const struct slot_source source = client_of(call);
-    if (!slot_check_has_asker(call->front, &source)) {
-        slot_check_count(call->front, slot_problem_bit(SLOT_PLAIN_CLIENT), &source);
-    }
+    return call->redis->may_span_slots || !slot_report_refuses(call, problem)
+               ? REDIS_NOT_HANDLED
+               : WITH_ERROR(REDIS_REJECTED, call->writer,
+                            "CROSSSLOT Keys in request don't hash to the same slot");
 }
 
-/* Watched keys need not share the transaction's slot, but they must be in its shard. */
-static void compare_with_watched(const struct handler_call *call, unsigned slot)
+/* A single shard cannot refuse keys for their database, or for a watched key. It refuses the
+ * patterns of SORT with another error. */
+static enum redis_taken check_group(const struct handler_call *call, const struct key_group *group,
+                                    bool may_divide, bool spans_by_keys, enum slot_problem problem)
 {
-    struct redis_transaction *transaction = &call->redis->transaction;
-    const bool watches =
-        redis_id(call->row) == REDIS_WATCH || redis_id(call->row) == REDIS_KV_FENCE;
-    if (transaction->watched.count == 0 || !transaction->has_watched_slot) {
-        transaction->has_watched_slot = watches;
-        transaction->watched_slot = (uint16_t)slot;
-    } else if (slot != transaction->watched_slot &&
-               (watches || (call->redis->mode == REDIS_MODE_MULTI && !transaction->has_slot))) {
-        call->redis->slot_problems |= slot_problem_bit(SLOT_CROSS_WATCH);
+    if (!group->placed.spans || (may_divide && !group->has_tight_key) ||
+        (call->redis->slot_problems & slot_problem_bit(SLOT_SORT_PATTERN)) != 0) {
+        return REDIS_NOT_HANDLED;
     }
+    if (!spans_by_keys && !call->redis->may_span_slots) {
+        call->redis->slot_problems |= slot_problem_bit(problem);
+    }
+    return spans_by_keys ? check_span(call, problem) : REDIS_NOT_HANDLED;
 }
 
-void slot_report_begin(const struct handler_call *call)
+/* Whether the keys or shard channels that the request names have another slot than `span`. */
+static bool leaves_slot(const struct handler_call *call, struct slot_span *span)
 {
-    struct redis_connection *redis = call->redis;
     struct request_slots slots;
-    unsigned slot = 0;
+    request_slots_begin(&slots, call->row, call->request, redis_database(call->redis),
+                        &call->front->shards->pins);
+    for (unsigned slot; request_slots_next(&slots, &slot);) {
+        slot_span_add(span, slot);
+    }
+    return span->spans;
+}
+
+static void add_request(const struct handler_call *call, struct key_group *group)
+{
+    key_group_add_request(group, &call->front->shards->pins, call->row, call->request,
+                          redis_database(call->redis));
+}
+
+static enum redis_taken check_request(const struct handler_call *call)
+{
+    const struct slice name = slice_of_string(call->row->name);
+    const bool spans_by_keys = leaves_slot(call, &(struct slot_span){0});
+    struct key_group group;
+    key_group_clear(&group);
+    add_request(call, &group);
+    if ((call->row->flags & ROW_PUBSUB) != 0) {
+        return spans_by_keys ? check_span(call, SLOT_CROSS_CHANNEL) : REDIS_NOT_HANDLED;
+    }
+    if (slice_is_one_of(name, "mget exists touch del unlink")) {
+        return REDIS_NOT_HANDLED; /* A server divides them. */
+    }
+    if (!call->redis->may_span_slots) {
+        slot_check_note_keys(call->front, &group);
+    }
+    return check_group(call, &group, slice_equal_string(name, "mset"), spans_by_keys,
+                       SLOT_CROSS_REQUEST);
+}
+
+/* Takes WATCH, MULTI, a queued request or EXEC. */
+static enum redis_taken check_transaction(const struct handler_call *call)
+{
+    struct redis_connection *redis = call->redis;
+    struct redis_transaction *transaction = &redis->transaction;
+    const bool is_queued = redis->mode == REDIS_MODE_MULTI;
+    if (redis->slot_keys == NULL) {
+        redis->slot_keys = memory_new(1, sizeof *redis->slot_keys);
+    } else if (!is_queued && transaction->watched.count == 0) {
+        key_group_clear(redis->slot_keys);
+    }
+    struct key_group *group = redis->slot_keys;
+    if (redis_id(call->row) == REDIS_EXEC && !redis->may_span_slots) {
+        slot_check_note_keys(call->front, group);
+    }
+    if (redis_id(call->row) == REDIS_EXEC || redis_id(call->row) == REDIS_MULTI) {
+        return REDIS_NOT_HANDLED;
+    }
+    const bool may_divide = is_queued && transaction->watched.count == 0;
+    const bool was_counted = group->placed.spans && (group->has_tight_key || !may_divide);
+    struct slot_span named = {.has_slot = is_queued && transaction->has_slot,
+                              .slot = transaction->slot};
+    const bool spans_by_keys = leaves_slot(call, &named);
+    if (is_queued && !transaction->has_slot) {
+        transaction->has_slot = named.has_slot;
+        transaction->slot = named.slot;
+    }
+    add_request(call, group);
+    if ((call->row->flags & ROW_PUBSUB) != 0) {
+        return spans_by_keys ? check_span(call, SLOT_CROSS_CHANNEL) : REDIS_NOT_HANDLED;
+    }
+    return was_counted && !spans_by_keys
+               ? REDIS_NOT_HANDLED
+               : check_group(call, group, may_divide, spans_by_keys, SLOT_CROSS_TRANSACTION);
+}
+
+enum redis_taken slot_report_begin(const struct handler_call *call)
+{
+    struct redis_connection *redis = call->redis;
+    const enum redis_id id = redis_id(call->row);
     slot_check_step(call->front);
     redis->slot_problems = slot_problems_of_command(call->row, call->request, redis_database(redis),
-                                                    redis->transaction.has_slot);
-    request_slots_begin(&slots, call->row, call->request, redis_database(redis));
-    if (request_slots_next(&slots, &slot)) {
-        note_key_use(call);
-        compare_with_watched(call, slot);
-    }
+                                                    &call->front->shards->pins);
+    const bool is_of_transaction = redis->mode == REDIS_MODE_MULTI || id == REDIS_MULTI ||
+                                   id == REDIS_WATCH || id == REDIS_KV_FENCE;
+    return is_of_transaction ? check_transaction(call) : check_request(call);
 }
 
 bool slot_report_refuses(const struct handler_call *call, enum slot_problem problem)
@@ -85,17 +153,19 @@ void slot_report_taken(const struct handler_call *call)
     slot_check_count(call->front, problems, &source);
 }
 
-void slot_report_asked(const struct handler_call *call)
+void slot_report_closed(struct client_connection *connection)
 {
-    if (!call->front->shards->is_sharded) {
-        const struct slot_source source = client_of(call);
-        slot_check_add_asker(call->front, &source);
-    }
+    free(redis_of(connection)->slot_keys);
+    redis_of(connection)->slot_keys = NULL;
 }
 
 /* Scripts run on the leader, which knows their user, but not their client. */
 void slot_report_script(void *front, const struct script_findings *findings)
 {
+    slot_check_note_keys(front, findings->keys);
+    if (findings->problems == 0) {
+        return;
+    }
     struct slot_source source = {0};
     struct buf command = {0};
     if (findings->is_function) {
@@ -167,11 +237,11 @@ static void cmd_slotcheck(const struct handler_call *call)
         slot_check_reset(front);
         front->slot_check->reset_ms = view_time_ms(front->node);
     }
-    size_t size = check->askers.size;
+    size_t size = 0;
     for (size_t i = 0; i < SLOT_PROBLEMS; i++) {
         size += check->findings[i].size;
     }
-    resp_array(call->writer, 4);
+    resp_array(call->writer, 5);
     resp_bulk_string(call->writer, view_setting(front->node, SETTING_CHECK_SLOTS));
     resp_integer(call->writer, front->shards->checks_slots
                                    ? (int64_t)(front_now_ms(front) - check->since_ms)
@@ -181,7 +251,16 @@ static void cmd_slotcheck(const struct handler_call *call)
     for (size_t i = 0; i < SLOT_PROBLEMS; i++) {
         put_findings(call, slot_problem_rows[i].name, &check->findings[i]);
     }
-    put_findings(call, "asked", &check->askers);
+    const struct slot_stem *stems = (const struct slot_stem *)check->stems.data;
+    resp_array(call->writer, check->stems.size / sizeof *stems);
+    for (size_t i = 0; i < check->stems.size / sizeof *stems; i++) {
+        const struct map *map = kv_map(view_keys(front->node));
+        resp_array(call->writer, 3);
+        resp_bulk(call->writer, stem_slice(&stems[i].stem));
+        resp_integer(call->writer, stems[i].needs);
+        resp_integer(call->writer,
+                     (int64_t)count_keys_with_prefix(map, stem_slice(&stems[i].stem)));
+    }
 }
 
 static const struct command_row rows[] = {

@@ -12,6 +12,7 @@
 #include "store/large_values/uploads.h"
 #include "store/records/settings.h"
 #include "store/slots/records.h"
+#include "store/slots/scope.h"
 #include "store/slots/shared_items.h"
 #include "store/users/user.h"
 
@@ -359,6 +360,9 @@ static uint32_t number_level(const struct command *call)
     }
     if (call->last != 0 && sets_overwrite_events(row, reader_of(call->arguments))) {
         return LEVEL_OVERWRITE_EVENTS;
+    }
+    if (call->last != 0 && row_changes_libraries(row)) {
+        return LEVEL_SHARED_FUNCTIONS;
     }
     if (call->last == SHARED_IS_EXACT && call->number == SHARD_NUMBER) {
         return LEVEL_SHARED_PATCHES;

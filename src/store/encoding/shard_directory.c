@@ -71,7 +71,7 @@ void shard_directory_encode(const struct shard_directory *directory, struct buf 
     }
 }
 
-struct shard_directory *shard_directory_decode(struct slice bytes)
+static struct shard_directory *decode(struct slice bytes, bool may_have_pins)
 {
     struct shard_directory *directory = memory_new(1, sizeof *directory);
     struct codec codec = codec_decoder(bytes);
@@ -92,11 +92,25 @@ struct shard_directory *shard_directory_decode(struct slice bytes)
         }
         first = end;
     }
+    if (may_have_pins) {
+        codec_require(&codec,
+                      pins_decode(reader_bytes(&codec.in, codec.in.left), &directory->pins));
+    }
     if (!reader_finished(&codec.in)) {
         free(directory);
         return NULL;
     }
     return directory;
+}
+
+struct shard_directory *shard_directory_decode(struct slice bytes)
+{
+    return decode(bytes, false);
+}
+
+struct shard_directory *shard_directory_decode_with_pins(struct slice bytes)
+{
+    return decode(bytes, true);
 }
 
 /* ---- merging ---- */
@@ -165,6 +179,12 @@ bool shard_directory_descends(const struct shard_directory *directory, unsigned 
         row = &directory->rows[row->parent];
     }
     return row->has_parent;
+}
+
+bool shard_directory_may_have_moved(const struct shard_directory *directory,
+                                    const struct pins *pins, unsigned from, unsigned to)
+{
+    return pins->generation > 0 || shard_directory_descends(directory, to, from);
 }
 
 bool shard_directory_covers(const struct shard_directory *data, unsigned owner,

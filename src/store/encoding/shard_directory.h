@@ -11,7 +11,7 @@
 #define STORE_ENCODING_SHARD_DIRECTORY_H
 
 #include "base/limits.h"
-#include "base/slots.h"
+#include "base/pins.h"
 
 struct shard_member {
     uint64_t id;
@@ -39,12 +39,17 @@ struct shard_directory {
     size_t count;
     struct shard_row rows[SHARDS_MAX];
     uint8_t owners[SLOTS + 1]; /* the shard of each slot, including SLOT_OF_FIRST_SHARD */
+    /* Only a client's copy has them. They are shared items, so servers find them in the state. */
+    struct pins pins;
 };
 
 void shard_directory_encode(const struct shard_directory *directory, struct buf *out);
 
 /* Returns NULL if the bytes are malformed. The caller frees the result. */
 struct shard_directory *shard_directory_decode(struct slice bytes);
+
+/* The same for the data of a refusal, in which the pins may follow. */
+struct shard_directory *shard_directory_decode_with_pins(struct slice bytes);
 
 /* Whether both describe the same cluster, so that they can be merged. */
 bool shard_directory_is_related(const struct shard_directory *a, const struct shard_directory *b);
@@ -58,6 +63,10 @@ void shard_directory_extend(struct shard_directory *directory, const struct shar
 /* Whether `ancestor` has owned the slots of `shard` before one or more splits. */
 bool shard_directory_descends(const struct shard_directory *directory, unsigned shard,
                               unsigned ancestor);
+
+/* Whether a split or a change of the pins may have given keys of the shard `from` to `to`. */
+bool shard_directory_may_have_moved(const struct shard_directory *directory,
+                                    const struct pins *pins, unsigned from, unsigned to);
 
 /* Whether the shard `owner` of `data` has all slots that `directory` gives to `shard`. */
 bool shard_directory_covers(const struct shard_directory *data, unsigned owner,

@@ -16,7 +16,7 @@ int shard_find_foreign_slot(const struct shard_state *shard, const struct comman
         return -1;
     }
     struct command_slots slots;
-    command_slots_begin(&slots, command);
+    command_slots_begin(&slots, command, &shard->pins);
     for (unsigned slot; command_slots_next(&slots, &slot);) {
         if (!shard_state_owns(shard, slot) && !MUTATION(ignore_ownership)) {
             return (int)slot;
@@ -27,11 +27,13 @@ int shard_find_foreign_slot(const struct shard_state *shard, const struct comman
 
 bool shard_owns_command(struct store *store, const struct command *command, struct reply *reply)
 {
-    if (shard_find_foreign_slot(&store->map.shard, command) < 0) {
+    const struct shard_state *shard = &store->map.shard;
+    const bool is_blocked = shard->pins.is_changing && command_is_blocked(command, &shard->pins);
+    if (!is_blocked && shard_find_foreign_slot(shard, command) < 0) {
         return true;
     }
-    fork_note_limit(store, KV_ERR_WRONG_SHARD);
-    reply->status = KV_ERR_WRONG_SHARD;
+    reply->status = is_blocked ? KV_ERR_BUSY : KV_ERR_WRONG_SHARD;
+    fork_note_limit(store, reply->status);
     return false;
 }
 
@@ -65,12 +67,16 @@ bool shard_defers_write(const struct shard_state *shard, const struct command *c
            command_changes_shared_items(command);
 }
 
-bool pattern_stays_in_slot(struct slice pattern, struct slice key)
+bool pattern_stays_in_slot(const struct pins *pins, struct slice pattern, struct slice key)
 {
     const uint8_t *star = pattern.size == 0 ? NULL : memchr(pattern.data, '*', pattern.size);
-    const struct slice tag = key_hash_tag(pattern);
-    return star == NULL ||
-           (tag.size > 0 && slice_end(tag) < star && key_slot(pattern) == key_slot(key));
+    if (star == NULL) {
+        return true;
+    }
+    const struct slice prefix = slice_of(pattern.data, (size_t)(star - pattern.data));
+    return pin_rules_are_uniform(&pins->rules, prefix) &&
+           (pins_pin(pins, prefix) || key_hash_tag(prefix).size > 0) &&
+           pins_slot(pins, prefix) == pins_slot(pins, key);
 }
 
 bool shard_admits_patterns(struct store *store, struct slice key, struct slice by,
@@ -79,9 +85,10 @@ bool shard_admits_patterns(struct store *store, struct slice key, struct slice b
     if (!shard_rules_apply(&store->map) || map_selected(&store->map) != 0) {
         return true;
     }
-    bool stays = pattern_stays_in_slot(by, key);
+    const struct pins *pins = &store->map.shard.pins;
+    bool stays = pattern_stays_in_slot(pins, by, key);
     for (struct reader patterns = reader_of(gets); patterns.left > 0;) {
-        stays = pattern_stays_in_slot(reader_sized(&patterns), key) && stays;
+        stays = pattern_stays_in_slot(pins, reader_sized(&patterns), key) && stays;
     }
     return stays || fail(store, "ERR with shards, the patterns of SORT need the hash tag of its "
                                 "key before their *, as in {user1}:weight_*");

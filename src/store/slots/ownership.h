@@ -17,7 +17,8 @@ bool shard_owns_batch(struct store *store, const struct command *batch, struct r
 /* Whether a split has overtaken a logged write, which must be sent again. */
 bool shard_defers_write(const struct shard_state *shard, const struct command *command);
 
-/* Whether a command, which is not a batch, may be executed. If not, sets KV_ERR_WRONG_SHARD. */
+/* Whether a command, which is not a batch, may be executed. If not, sets KV_ERR_WRONG_SHARD, or
+ * KV_ERR_BUSY while the placement of one of its keys changes. */
 static inline bool shard_admits(struct store *store, const struct command *command,
                                 struct reply *reply)
 {
@@ -26,11 +27,11 @@ static inline bool shard_admits(struct store *store, const struct command *comma
 }
 
 /* The same for a whole batch, so that a split never lets a part of a transaction through. The
- * fronts have checked the batch, so this is needed only after slots have moved. */
+ * fronts have checked the batch, so this is needed only after keys have moved. */
 static inline bool shard_admits_batch(struct store *store, const struct command *batch,
                                       struct reply *reply)
 {
-    return __builtin_expect(!store->map.shard.is_set, 1) || !store->map.shard.has_children ||
+    return __builtin_expect(!shard_state_has_lost_keys(&store->map.shard), 1) ||
            shard_owns_batch(store, batch, reply);
 }
 
@@ -41,7 +42,7 @@ static inline bool shard_rules_apply(const struct map *map)
 }
 
 /* Whether all keys that a pattern of SORT can name are in the slot of `key`. */
-bool pattern_stays_in_slot(struct slice pattern, struct slice key);
+bool pattern_stays_in_slot(const struct pins *pins, struct slice pattern, struct slice key);
 
 /* Checks the patterns of a SORT, which name keys that its row does not know. `gets` has each with
  * its size. Returns false after it has put an error. */

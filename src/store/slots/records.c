@@ -113,6 +113,22 @@ void shard_store_sweep_cursor(struct map *map, const struct slice *cursor)
     }
 }
 
+struct slice shard_stored_pins(const struct map *map)
+{
+    struct item room;
+    const struct item *item =
+        map_find_stored(map, SETTINGS_DATABASE, slice_of_string(PINS_KEY), &room);
+    return item == NULL ? slice_of(NULL, 0) : item->value;
+}
+
+void shard_store_pins(struct map *map, const struct pins *pins)
+{
+    struct buf value = {0};
+    pins_encode(pins, &value);
+    map_put_in(map, SETTINGS_DATABASE, slice_of_string(PINS_KEY), buf_slice(&value));
+    buf_done(&value);
+}
+
 static bool is_valid_split(const struct shard_split *split, const struct shard_directory *directory)
 {
     struct shard_directory *after = shard_directory_decode(split->directory);
@@ -128,13 +144,12 @@ static void load_slots(struct map *map, const struct shard_directory *directory,
 {
     const struct shard_row *row = &directory->rows[own.number];
     struct shard_state *shard = &map->shard;
-    *shard = (struct shard_state){
-        .is_set = true,
-        .is_ready =
-            row->identity == own.identity && shard_users_version(map).complete >= row->users_min,
-        .number = (uint8_t)own.number,
-        .phase = (uint8_t)shard_stored_split(map).phase,
-    };
+    memset(shard, 0, offsetof(struct shard_state, pins));
+    shard->is_set = true;
+    shard->is_ready =
+        row->identity == own.identity && shard_users_version(map).complete >= row->users_min;
+    shard->number = (uint8_t)own.number;
+    shard->phase = (uint8_t)shard_stored_split(map).phase;
     for (unsigned other = own.number + 1; other < directory->count; other++) {
         shard->has_children |= shard_directory_descends(directory, other, own.number);
     }
@@ -148,7 +163,11 @@ static void load_slots(struct map *map, const struct shard_directory *directory,
 
 bool shard_records_load(struct map *map)
 {
-    shard_state_copy(&map->shard, &(struct shard_state){0});
+    static const struct shard_state none;
+    shard_state_copy(&map->shard, &none);
+    if (!pins_decode(shard_stored_pins(map), &map->shard.pins)) {
+        return false;
+    }
     if (map_items_digest(map, SHARDS_DATABASE) == 0) {
         return true;
     }

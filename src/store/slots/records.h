@@ -7,6 +7,9 @@
  *     users       complete u64 │ newest u64 │ begun u64 │ digest u64 │ cursor
  *     split       ticket u64 │ phase u8 │ generation u64 │ index u64 │ time_ms u64 │ directory
  *     sweep       the first key that the sweep has not visited; no item: there is no sweep
+ *
+ * The prefix rules (base/pins.h) are an item of the settings instead, because all shards share
+ * them, and a cluster may have them before it has shards.
  */
 #ifndef STORE_SLOTS_RECORDS_H
 #define STORE_SLOTS_RECORDS_H
@@ -18,6 +21,8 @@ struct map;
 enum {
     SHARD_NUMBER = 3303,  /* of the row of KV.SHARD, which changes the records */
     SHARDS_NUMBER = 3304, /* of KV.SHARDS, which returns them */
+    PIN_NUMBER = 3305,    /* of KV.PIN, which changes the prefix rules */
+    PINS_NUMBER = 3306,   /* of KV.PINS, which returns them */
 };
 
 /* Which row of the directory was given to this cluster. */
@@ -52,11 +57,15 @@ struct users_version shard_users_version(const struct map *map);
 struct shard_split shard_stored_split(const struct map *map);
 struct slice shard_sweep_cursor(const struct map *map);
 
+/* Returns the encoded rules, or an empty slice. */
+struct slice shard_stored_pins(const struct map *map);
+
 /* After these, call shard_records_load. */
 void shard_store_directory(struct map *map, const struct shard_directory *directory);
 void shard_store_own(struct map *map, struct shard_own own);
 void shard_store_users_version(struct map *map, const struct users_version *version);
 void shard_store_split(struct map *map, const struct shard_split *split);
+void shard_store_pins(struct map *map, const struct pins *pins);
 /* NULL ends the sweep. */
 void shard_store_sweep_cursor(struct map *map, const struct slice *cursor);
 

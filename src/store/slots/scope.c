@@ -5,11 +5,15 @@
 #include "store/records/machines.h"
 #include "store/records/trust.h"
 #include "store/slots/records.h"
+#include "store/values/shared_libraries.h"
 
 static bool changes_shared(const struct command *command)
 {
     if (command->operation == OPERATION_CALL && row_changes_catalog(call_row(command->number))) {
         return !command_is_deletion_step(command);
+    }
+    if (command->operation == OPERATION_CALL && row_changes_libraries(call_row(command->number))) {
+        return (command->last & LIBRARY_IS_SHARED) != 0;
     }
     if (command->operation != OPERATION_CALL || command->number == SHARD_NUMBER ||
         (call_row(command->number)->flags & (ROW_CHANGES_USERS | ROW_CHANGES_SETTINGS)) == 0) {
@@ -71,8 +75,10 @@ static bool has_no_effect(const struct command *command)
            command->expected_revision >= INT64_MAX;
 }
 
-void command_slots_begin(struct command_slots *slots, const struct command *command)
+void command_slots_begin(struct command_slots *slots, const struct command *command,
+                         const struct pins *pins)
 {
+    slots->pins = pins;
     command_keys_begin_without_position(&slots->keys, command);
     slots->keys.is_left[0] &= !has_no_effect(command);
     slots->needs_first_shard =
@@ -81,6 +87,7 @@ void command_slots_begin(struct command_slots *slots, const struct command *comm
 
 bool command_slots_next(struct command_slots *slots, unsigned *ret_slot)
 {
+    slots->is_key = false;
     if (slots->needs_first_shard) {
         slots->needs_first_shard = false;
         *ret_slot = SLOT_OF_FIRST_SHARD;
@@ -92,7 +99,9 @@ bool command_slots_next(struct command_slots *slots, unsigned *ret_slot)
             return true;
         }
         if (!key_is_local(key)) {
-            *ret_slot = key_slot(key);
+            slots->is_key = true;
+            slots->key = key;
+            *ret_slot = pins_slot(slots->pins, key);
             return true;
         }
     }
@@ -110,7 +119,7 @@ static bool covers_shard(const struct command *command)
     return row->number != SHARDS_NUMBER && (row->flags & ROW_ADMIN) == 0 && !uses_indexes(row);
 }
 
-int command_shard(const struct command *command, const uint8_t *owners)
+int command_shard(const struct command *command, const uint8_t *owners, const struct pins *pins)
 {
     struct command_iterator commands = command_iterator_of(command);
     int shard = SHARD_ANY;
@@ -118,7 +127,7 @@ int command_shard(const struct command *command, const uint8_t *owners)
     for (struct command one; command_next(&commands, &one);) {
         struct command_slots slots;
         bool has_slots = false;
-        command_slots_begin(&slots, &one);
+        command_slots_begin(&slots, &one, pins);
         for (unsigned slot; command_slots_next(&slots, &slot); has_slots = true) {
             if (shard != SHARD_ANY && shard != owners[slot]) {
                 return SHARD_SEVERAL;
@@ -128,6 +137,21 @@ int command_shard(const struct command *command, const uint8_t *owners)
         covers |= !has_slots && covers_shard(&one);
     }
     return shard == SHARD_ANY && covers ? SHARD_EACH : shard;
+}
+
+bool command_is_blocked(const struct command *command, const struct pins *pins)
+{
+    struct command_iterator commands = command_iterator_of(command);
+    for (struct command one; pins->is_changing && command_next(&commands, &one);) {
+        struct command_slots slots;
+        command_slots_begin(&slots, &one, pins);
+        for (unsigned slot; command_slots_next(&slots, &slot);) {
+            if (slots.is_key && pins_block(pins, slots.key)) {
+                return true;
+            }
+        }
+    }
+    return false;
 }
 
 /* ---- dropping an index with its documents ---- */

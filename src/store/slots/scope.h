@@ -5,21 +5,30 @@
 #ifndef STORE_SLOTS_SCOPE_H
 #define STORE_SLOTS_SCOPE_H
 
-#include "base/slots.h"
+#include "base/pins.h"
 #include "store/commands/call.h"
 
-/* Iterates over the slots that a checked command needs, which must not be a batch. Users, settings
- * and databases 1 to 15 have SLOT_OF_FIRST_SHARD, and local keys have none. */
+/* Iterates over the slots that a checked command needs, which must not be a batch. Users, settings,
+ * pinned keys and databases 1 to 15 have SLOT_OF_FIRST_SHARD, and local keys have none. */
 struct command_slots {
     struct command_keys keys;
+    const struct pins *pins;
+    bool is_key; /* The last slot is that of `key`, in database 0. */
+    struct slice key;
     bool needs_first_shard;
 };
 
-void command_slots_begin(struct command_slots *slots, const struct command *command);
+void command_slots_begin(struct command_slots *slots, const struct command *command,
+                         const struct pins *pins);
 bool command_slots_next(struct command_slots *slots, unsigned *ret_slot); /* false at the end */
 
 /* Whether a command, or one in its batch, changes what all shards share: shared_items.h. */
 bool command_changes_shared_items(const struct command *command);
+
+static inline bool row_changes_libraries(const struct command_row *row)
+{
+    return row->number / CALLS_PER_BLOCK == FUNCTION_CALLS && (row->flags & ROW_WRITES) != 0;
+}
 
 /* Whether it, or one in its batch, is about search indexes, which every shard knows. */
 bool command_uses_indexes(const struct command *command);
@@ -35,7 +44,10 @@ enum {
 
 /* Returns the shard of a checked command or batch, or one of the above. `owners` is that of the
  * directory. */
-int command_shard(const struct command *command, const uint8_t *owners);
+int command_shard(const struct command *command, const uint8_t *owners, const struct pins *pins);
+
+/* Whether a checked command or batch has a key whose placement is changing. */
+bool command_is_blocked(const struct command *command, const struct pins *pins);
 
 /* ---- the scope of FT.* commands: search/state/merge/search_parts.h has their steps ---- */
 

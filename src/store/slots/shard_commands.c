@@ -8,6 +8,7 @@
 #include "store/commands/call.h"
 #include "store/kv/etcd_databases.h"
 #include "store/records/follow.h"
+#include "store/slots/pin_commands.h"
 #include "store/slots/records.h"
 #include "store/slots/shared_items.h"
 #include "store/slots/split.h"
@@ -125,6 +126,7 @@ static void take_users(struct store *store, struct reader *arguments)
     reply_put_integer(&store->page, store->map.shard.phase != SPLIT_FROZEN &&
                                         shared_items_take_page(&store->map, (uint64_t)version,
                                                                after, page, is_exact));
+    pins_sweep_if_moved(&store->map);
 }
 
 static void execute_shard(struct store *store, struct reader *arguments, struct reply *)
@@ -169,7 +171,8 @@ static void execute_shards(struct store *store, struct reader *arguments, struct
     }
     const struct shard_own own = shard_stored_own(map);
     const struct users_version users = shard_users_version(map);
-    (void)reply_put_many(&store->page, VALUE_ARRAY, 9);
+    const bool has_pins = shard_stored_pins(map).size > 0;
+    (void)reply_put_many(&store->page, VALUE_ARRAY, 9 + (size_t)has_pins);
     reply_put_integer(&store->page, own.number);
     reply_put_integer(&store->page, (int64_t)own.identity);
     reply_put_integer(&store->page, (int64_t)users.complete);
@@ -180,6 +183,9 @@ static void execute_shards(struct store *store, struct reader *arguments, struct
     reply_put_integer(&store->page, map->shard.has_foreign_keys);
     reply_put_integer(&store->page, split.phase);
     reply_put_bytes(&store->page, split.directory);
+    if (has_pins) {
+        reply_put_bytes(&store->page, shard_stored_pins(map));
+    }
 }
 
 /* ---- the keys of a slot ---- */
@@ -202,7 +208,7 @@ static uint64_t visit_slot(struct store *store, unsigned slot, uint64_t limit, b
          item != NULL && count < limit && !reply_is_too_large(store) &&
          spend_work(store, WORK_PER_KEY + item->key.size, reply);
          item = items_next(items, &place, &room)) {
-        if (key_slot(item->key) == slot && !map_is_expired(map, item)) {
+        if (pins_slot(&map->shard.pins, item->key) == slot && !map_is_expired(map, item)) {
             count++;
             if (lists) {
                 reply_put_bytes(&store->page, item->key);
@@ -294,6 +300,29 @@ static const struct command_row rows[] = {
      .summary = "Returns this shard's number and the encoded directory, or null without shards",
      .syntax = "[STORED]",
      .execute = ON_SERVER(execute_shards)},
+    {.name = "kv.pin",
+     .number = PIN_NUMBER,
+     .arity = -2,
+     .flags = ROW_WRITES | ROW_ADMIN | ROW_NOSCRIPT | ROW_CHANGES_SETTINGS,
+     .level = LEVEL_PINS,
+     .group = "server",
+     .since = "0.9",
+     .complexity = "O(N), N rules",
+     .summary = "Changes the prefix rules that keep keys in shard 0, or takes a step of a change",
+     .syntax = "{PIN prefix | SPREAD prefix | LOOSE prefix | REMOVE prefix | COMMIT "
+               "generation:integer | CANCEL generation:integer}",
+     .execute = ON_SERVER(execute_pin)},
+    {.name = "kv.pins",
+     .number = PINS_NUMBER,
+     .arity = -1,
+     .flags = ROW_READS | ROW_ADMIN | ROW_NOSCRIPT,
+     .level = LEVEL_PINS,
+     .group = "server",
+     .since = "0.9",
+     .complexity = "O(N), N rules",
+     .summary = "Returns the encoded prefix rules, and a key of this shard that prevents a change",
+     .syntax = "[PIN prefix | SPREAD prefix | LOOSE prefix | REMOVE prefix]",
+     .execute = ON_SERVER(execute_pins)},
 };
 
 const struct command_rows shard_rows = COMMAND_ROWS(rows);

@@ -12,6 +12,7 @@
 #include "store/tree/item_record.h"
 #include "store/users/user.h"
 #include "store/values/map.h"
+#include "store/values/shared_libraries.h"
 
 #include <stdlib.h>
 
@@ -134,8 +135,9 @@ void shared_items_put_page(const struct map *map, struct slice after, struct buf
             return;
         }
         const size_t size = out->size - begin;
-        if (at.kind == CATALOG && size > 1 && features_catalog() != NULL &&
-            size + features_catalog()->size(&item) > SHARED_VALUE_SIZE_MAX) {
+        const bool is_string = at.kind != CATALOG || features_catalog() == NULL;
+        if (size > 1 && size + (is_string ? item.value.size : features_catalog()->size(&item)) >
+                            SHARED_VALUE_SIZE_MAX) {
             return; /* It needs a page of its own. */
         }
     }
@@ -242,11 +244,18 @@ static void write_item(struct map *map, const struct shared_item *item, const st
         features_change_stream()->will_rename(map, value == NULL ? slice_of(NULL, 0) : *value);
     }
     const struct item *old = map_find_stored(map, database, item->key, &room);
-    if (value == NULL && old != NULL) {
+    if (value == NULL ? old == NULL : old != NULL && slice_equal(old->value, *value)) {
+        return;
+    }
+    const bool was_loaded = old != NULL && old->value.size > SHARED_LIBRARY_HEADER_SIZE;
+    if (value == NULL) {
         map_select(map, database);
         map_delete(map, old);
-    } else if (value != NULL && (old == NULL || !slice_equal(old->value, *value))) {
+    } else {
         map_put_in(map, database, item->key, *value);
+    }
+    if (item->kind == SETTING && key_is_shared_library(item->key)) {
+        features_install_library(map, item->key, was_loaded);
     }
 }
 

@@ -1,6 +1,8 @@
 /*
- * What all shards share: the users, the settings, whom the cluster trusts, and the catalog of
- * search indexes. Only shard 0 changes these items, and gives each change a new version. The other
+ * What all shards share: the users, the settings with the prefix rules and the function libraries,
+ * whom the cluster trusts, and the catalog of search indexes.
+ *
+ * Only shard 0 changes these items, and gives each change a new version. The other
  * shards get either a patch, with the changes since their version, or all items in pages:
  *
  *     page    is_last u8 │ for each item: name (size u32, bytes) │ value (size u32, bytes)

@@ -11,7 +11,7 @@
 #define STORE_VALUES_MAP_H
 
 #include "base/limits.h"
-#include "base/slots.h"
+#include "base/pins.h"
 #include "store/tree/items.h"
 #include "store/values/changes.h"
 #include "store/values/events.h"
@@ -44,19 +44,26 @@ enum {
 
 /*
  * What the executor needs to know about the shard that a map belongs to. It is derived from the
- * items of SHARDS_DATABASE (store/slots/records.h).
+ * shard's records (store/slots/records.h).
  */
 
 struct shard_state {
     bool has_foreign_keys; /* Database 0 may still store keys that a split has moved. */
     uint8_t phase;         /* enum split_phase */
-    bool is_set; /* False in a cluster without shards. The later fields are then undefined. */
+    bool is_set; /* False in a cluster without shards. Then only `pins` is defined below. */
     /* The directory still has this shard, and the users are new enough. Else it owns nothing. */
     bool is_ready;
     bool has_children; /* It has been split, so requests for its former slots may still arrive. */
     uint8_t number;
     uint8_t slots[SLOTS / 8 + 1]; /* a bit for each, including SLOT_OF_FIRST_SHARD */
+    struct pins pins;
 };
+
+/* Whether a request may have been sent to this shard for keys that it has lost since. */
+static inline bool shard_state_has_lost_keys(const struct shard_state *shard)
+{
+    return shard->is_set && (shard->has_children || shard->pins.generation > 0);
+}
 
 static inline bool shard_state_owns(const struct shard_state *shard, unsigned slot)
 {
@@ -72,7 +79,7 @@ static inline void shard_state_set(struct shard_state *shard, unsigned slot, boo
 /* Whether the shard may have this key in database 0. */
 static inline bool shard_state_owns_key(const struct shard_state *shard, struct slice key)
 {
-    return shard_state_owns(shard, key_slot(key)) || key_is_local(key);
+    return shard_state_owns(shard, pins_slot(&shard->pins, key)) || key_is_local(key);
 }
 
 /* Skips the slots in a cluster without shards. */
@@ -82,8 +89,9 @@ static inline void shard_state_copy(struct shard_state *to, const struct shard_s
     to->phase = from->phase;
     to->is_set = from->is_set;
     if (from->is_set) {
-        *to = *from;
+        memcpy(to, from, offsetof(struct shard_state, pins));
     }
+    pins_copy(&to->pins, &from->pins);
 }
 
 /* Each database has its own keys. Clients of the native protocol use the first one. */

@@ -3,6 +3,7 @@
 #include "base/feature_level.h"
 #include "base/number.h"
 #include "store/values/map.h"
+#include "store/values/shared_libraries.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -214,13 +215,20 @@ bool setting_item_is_valid(struct slice key, struct slice value)
     if (slice_has_prefix(key, slice_of_string(configured_prefix))) {
         return key.size < SETTING_SIZE_MAX && value.size < SETTING_SIZE_MAX;
     }
+    if (key_is_shared_library(key)) {
+        return key.size <= SHORT_KEY_SIZE_MAX && value.size >= SHARED_LIBRARY_HEADER_SIZE;
+    }
+    if (slice_equal_string(key, PINS_KEY)) {
+        struct pins pins;
+        return pins_decode(value, &pins);
+    }
     return id != SETTINGS && slice_equal_string(key, rows[id].name) &&
            setting_parse(id, value, &setting, problem);
 }
 
-static uint64_t count_configured(const struct items *items)
+static uint64_t count_prefixed(const struct items *items, const char *text)
 {
-    const struct slice prefix = slice_of_string(configured_prefix);
+    const struct slice prefix = slice_of_string(text);
     struct elements_place place;
     struct item room;
     uint64_t count = 0;
@@ -237,9 +245,9 @@ bool settings_load(struct map *map)
 {
     const struct items *items =
         map->database_count > SETTINGS_DATABASE ? &map->databases[SETTINGS_DATABASE].items : NULL;
+    struct item room;
     uint64_t found = 0;
     for (enum setting_id id = 0; id < SETTINGS; id++) {
-        struct item room;
         char problem[SETTING_PROBLEM_SIZE];
         const struct item *item =
             items == NULL ? NULL : items_get(items, slice_of_string(rows[id].name), &room);
@@ -250,5 +258,8 @@ bool settings_load(struct map *map)
         map->settings[id].is_stored = item != NULL;
         found += item != NULL;
     }
-    return items == NULL || found + count_configured(items) == items_count(items);
+    found += items != NULL && items_get(items, slice_of_string(PINS_KEY), &room) != NULL;
+    return items == NULL || found + count_prefixed(items, configured_prefix) +
+                                    count_prefixed(items, SHARED_LIBRARY_PREFIX) ==
+                                items_count(items);
 }

@@ -3,7 +3,8 @@
  * that differs from its default is an item of SETTINGS_DATABASE, with its name as the key and its
  * text as the value. So digests, snapshots and backups include it. `map->settings` holds all values
  * in parsed form. From feature level 8 on, the database also stores the values last set by server
- * options (KV.CONFIGURE), under "configured:" plus the name.
+ * options (KV.CONFIGURE), under "configured:" plus the name, and from level 12 on the prefix rules
+ * (base/pins.h).
  *
  * A new setting needs an id here and a row in settings.c. Older servers do not know it, so
  * KV.CONFIG and KV.CONFIGURE also need new call numbers for it.
@@ -96,6 +97,9 @@ void setting_store(struct map *map, enum setting_id id, const struct setting *se
 /* Test and record the value that a server's options last gave to the setting. */
 bool setting_is_configured(const struct map *map, const char *name, const char *value);
 void setting_note_configured(struct map *map, const char *name, const char *value);
+
+/* The key of the prefix rules in SETTINGS_DATABASE. */
+#define PINS_KEY "pins"
 
 /* Whether settings_load would accept this item. */
 bool setting_item_is_valid(struct slice key, struct slice value);

@@ -222,10 +222,10 @@ int redis_link_call(struct redis_link *redis, uint8_t database, const struct sli
 /* ---- choosing the shard ---- */
 
 /* The owners in a cluster of one shard. They show whether a request depends on its shard at all. */
-static const uint8_t single_shard[SLOTS + 1];
+static const struct shard_directory single_shard;
 
 /* Returns the owners of the slots, or NULL if the client's own servers get all requests. */
-static const uint8_t *find_owners(struct redis_link *redis)
+static const struct shard_directory *find_owners(struct redis_link *redis)
 {
     struct kvapp_client *client = link_client(&redis->channel);
     if (client->addressed != 0 || redis->has_no_shards) {
@@ -234,8 +234,7 @@ static const uint8_t *find_owners(struct redis_link *redis)
     if (!shard_directory_is_confirmed(client)) {
         redis->has_no_shards = shard_discover(client).presence == SHARDS_NONE;
     }
-    const struct shard_directory *directory = shard_known_directory(client);
-    return directory == NULL ? NULL : directory->owners;
+    return shard_known_directory(client);
 }
 
 /* Replaces *redis by its link to the owner, as request_owner.h returns it. */
@@ -263,7 +262,8 @@ static int choose_shard(struct redis_link **redis, int owner)
 
 /* Returns the owners after a request to the shard `asked` has got MOVED, or else NULL. A split may
  * have moved the key since the link has learned them. */
-static const uint8_t *find_new_owners(struct redis_link *redis, int asked, int status)
+static const struct shard_directory *find_new_owners(struct redis_link *redis, int asked,
+                                                     int status)
 {
     struct kvapp_client *client = link_client(&redis->channel);
     if (status != KV_ERR_INVALID || asked < 0 || client->addressed != 0 ||
@@ -272,7 +272,7 @@ static const uint8_t *find_new_owners(struct redis_link *redis, int asked, int s
         return NULL;
     }
     redis->has_no_shards = false;
-    return shard_known_directory(client)->owners;
+    return shard_known_directory(client);
 }
 
 /* ---- choosing the server ---- */
@@ -317,8 +317,9 @@ static int open_target(struct redis_link *redis, enum redis_target target, uint8
     return status != 0 ? status : open_database(redis, server, database);
 }
 
-static int call_owner(struct redis_link *redis, const uint8_t *owners, enum redis_target target,
-                      struct queued_command command, struct kvapp_reply *ret_reply)
+static int call_owner(struct redis_link *redis, const struct shard_directory *owners,
+                      enum redis_target target, struct queued_command command,
+                      struct kvapp_reply *ret_reply)
 {
     int status = owners == NULL ? 0 : choose_shard(&redis, request_owner(command, owners));
     status = status != 0 ? status : open_target(redis, target, command.database);
@@ -332,9 +333,9 @@ int redis_link_call_at(struct redis_link *redis, enum redis_target target, uint8
                        const struct slice *words, size_t count, struct kvapp_reply *ret_reply)
 {
     const struct queued_command command = {database, words, count};
-    const uint8_t *owners =
-        request_owner(command, single_shard) == SHARD_ANY ? NULL : find_owners(redis);
-    const int asked = request_owner(command, owners == NULL ? single_shard : owners);
+    const struct shard_directory *owners =
+        request_owner(command, &single_shard) == SHARD_ANY ? NULL : find_owners(redis);
+    const int asked = request_owner(command, owners == NULL ? &single_shard : owners);
     const int status = call_owner(redis, owners, target, command, ret_reply);
     owners = find_new_owners(redis, asked, status);
     return owners == NULL || request_owner(command, owners) == asked
@@ -401,7 +402,7 @@ static int send_queue(struct redis_link *redis, const struct transaction *transa
     return status;
 }
 
-static int transact_at_owner(struct redis_link *redis, const uint8_t *owners,
+static int transact_at_owner(struct redis_link *redis, const struct shard_directory *owners,
                              const struct transaction *transaction, struct kvapp_reply *ret_reply)
 {
     const struct slice exec = slice_of_string("EXEC");
@@ -429,9 +430,9 @@ static int transact_at_owner(struct redis_link *redis, const uint8_t *owners,
 int redis_link_transact(struct redis_link *redis, const struct transaction *transaction,
                         struct kvapp_reply *ret_reply)
 {
-    const uint8_t *owners =
-        transaction_owner(transaction, single_shard) == SHARD_ANY ? NULL : find_owners(redis);
-    const int asked = transaction_owner(transaction, owners == NULL ? single_shard : owners);
+    const struct shard_directory *owners =
+        transaction_owner(transaction, &single_shard) == SHARD_ANY ? NULL : find_owners(redis);
+    const int asked = transaction_owner(transaction, owners == NULL ? &single_shard : owners);
     const int status = transact_at_owner(redis, owners, transaction, ret_reply);
     owners = find_new_owners(redis, asked, status);
     return owners == NULL || transaction_owner(transaction, owners) == asked

@@ -69,44 +69,47 @@ static struct key_places find_keys(struct queued_command command)
                : (struct key_places){0};
 }
 
-static int owner_of_key(struct slice key, const uint8_t *owners)
+static int owner_of_key(struct slice key, const struct shard_directory *directory)
 {
-    return key_is_local(key) ? SHARD_EACH : owners[key_slot(key)];
+    return key_is_local(key) ? SHARD_EACH : directory->owners[pins_slot(&directory->pins, key)];
 }
 
 static int owner_of_places(struct queued_command command, struct key_places places, bool are_keys,
-                           const uint8_t *owners)
+                           const struct shard_directory *directory)
 {
     int owner = SHARD_ANY;
     for (size_t i = 0; i < key_places_count(&places); i++) {
         const struct slice name = command.words[key_places_at(&places, i)];
-        owner = combine(owner, are_keys ? owner_of_key(name, owners) : owners[key_slot(name)]);
+        owner = combine(owner, are_keys ? owner_of_key(name, directory)
+                                        : directory->owners[key_slot(name)]);
     }
     return owner;
 }
 
-int request_owner(struct queued_command command, const uint8_t *owners)
+int request_owner(struct queued_command command, const struct shard_directory *directory)
 {
-    const int of_channels = owner_of_places(command, find_channels(command), false, owners);
+    const int of_channels = owner_of_places(command, find_channels(command), false, directory);
     if (command.database != 0) {
-        return combine(of_channels, owners[SLOT_OF_FIRST_SHARD]);
+        return combine(of_channels, directory->owners[SLOT_OF_FIRST_SHARD]);
     }
     const int owner =
-        combine(of_channels, owner_of_places(command, find_keys(command), true, owners));
+        combine(of_channels, owner_of_places(command, find_keys(command), true, directory));
     return owner == SHARD_ANY && is_script(command.words[0]) ? SHARD_EACH : owner;
 }
 
-int transaction_owner(const struct transaction *transaction, const uint8_t *owners)
+int transaction_owner(const struct transaction *transaction,
+                      const struct shard_directory *directory)
 {
-    int owner = transaction->database != 0 ? owners[SLOT_OF_FIRST_SHARD] : SHARD_ANY;
+    int owner = transaction->database != 0 ? directory->owners[SLOT_OF_FIRST_SHARD] : SHARD_ANY;
     for (struct reader keys = reader_of(buf_slice(&transaction->watched)); keys.left > 0;) {
         const struct watched_revision watched = transaction_next_watched(&keys);
-        owner = combine(owner, watched.database != 0 ? owners[SLOT_OF_FIRST_SHARD]
-                                                     : owner_of_key(watched.key, owners));
+        owner = combine(owner, watched.database != 0 ? directory->owners[SLOT_OF_FIRST_SHARD]
+                                                     : owner_of_key(watched.key, directory));
     }
     struct buf scratch = {0};
     for (struct reader queue = reader_of(buf_slice(&transaction->commands)); queue.left > 0;) {
-        owner = combine(owner, request_owner(transaction_next_command(&queue, &scratch), owners));
+        owner =
+            combine(owner, request_owner(transaction_next_command(&queue, &scratch), directory));
     }
     buf_done(&scratch);
     return owner;

@@ -5,12 +5,14 @@
 #ifndef TOOLS_CONNECTION_REQUEST_OWNER_H
 #define TOOLS_CONNECTION_REQUEST_OWNER_H
 
+#include "store/encoding/shard_directory.h"
 #include "store/slots/scope.h"
 #include "tools/connection/transaction.h"
 
 /* Both return a shard's number, SHARD_ANY, SHARD_SEVERAL, or SHARD_EACH for local keys and for a
- * script that declares no keys. `owners` is that of the directory. */
-int request_owner(struct queued_command command, const uint8_t *owners);
-int transaction_owner(const struct transaction *transaction, const uint8_t *owners);
+ * script that declares no keys. */
+int request_owner(struct queued_command command, const struct shard_directory *directory);
+int transaction_owner(const struct transaction *transaction,
+                      const struct shard_directory *directory);
 
 #endif

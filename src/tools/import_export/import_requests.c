@@ -7,6 +7,7 @@
 #include "client/shards.h"
 #include "config/program/interrupt.h"
 #include "store/commands/call.h"
+#include "tools/connection/shard_discovery.h"
 
 #include <stdio.h>
 
@@ -98,13 +99,30 @@ static bool count_shards(struct import_keys *keys)
     return status == 0 || import_fail_request(keys, status);
 }
 
-void import_name_unfinished(struct slice key, struct buf *out)
+/* Changes the first byte of the suffix until the name has the placement of `key`. A rule may be
+ * longer than the key, as "rq:" is for "rq". */
+static void choose_separator(const struct pins *pins, struct slice key, struct buf *name)
+{
+    uint8_t *separator = name->data + name->size - (sizeof unfinished_suffix - 1);
+    for (unsigned tries = 0;
+         tries < UINT8_MAX && (*separator == '{' || *separator == '}' ||
+                               pins_pin(pins, buf_slice(name)) != pins_pin(pins, key));
+         tries++) {
+        (*separator)++;
+    }
+}
+
+void import_name_unfinished(const struct import_keys *keys, struct slice key, struct buf *out)
 {
     enum { NUMBER_SIZE = sizeof "-000000" - 1, NUMBERS = 1000 * 1000 };
     const unsigned slot = key_slot(key);
     const size_t room = SHORT_KEY_SIZE_MAX - (sizeof unfinished_suffix - 1) - NUMBER_SIZE;
     buf_append(out, key.data, least(key.size, room));
     buf_append_slice(out, slice_of_string(unfinished_suffix));
+    const struct shard_directory *directory = shard_known_directory(keys->client);
+    if (directory != NULL) {
+        choose_separator(&directory->pins, key, out);
+    }
     const size_t size = out->size;
     /* The CRC is linear, so these numbers reach every slot after any prefix without a hash tag. */
     for (unsigned number = 0; key_slot(buf_slice(out)) != slot; number++) {

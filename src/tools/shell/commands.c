@@ -487,12 +487,16 @@ static const struct cli_command own_commands[] = {
     },
     {
         .name = "shard",
-        .arguments = "list|assemble|check|move|split|cancel ...",
+        .arguments = "list|assemble|check|pins|move|split|cancel ...",
         .help = "Show, assemble, move and split shards, or check applications for them",
         .details =
             "    shard list           each shard's state, slots, keys, memory and load\n"
             "    shard assemble       assigns the slots; --cluster must list every shard\n"
             "    shard check [reset]  what would fail with shards, as check-slots counts it\n"
+            "    shard pins           the prefix rules that keep keys together in shard 0\n"
+            "    shard pins apply     adds the rules that `shard check` proposes\n"
+            "    shard pins pin|spread|loose|remove PREFIX ...\n"
+            "                         changes the rules; `shard pins cancel` ends a stuck change\n"
             "    shard move N FROM TO moves the member of shard N to another host\n"
             "    shard split N HOST... [--witness HOST]\n"
             "                         moves half of N's slots to a new shard on these hosts\n"

@@ -51,6 +51,9 @@ static enum harm harm_of(const struct cli_call *call)
     if (call->options != NULL && options_number(call->options, OPTION_DRY_RUN) != 0) {
         return HARM_NONE;
     }
+    if (slice_is_word(name, "shard") && slice_is_word(first, "pins") && call->count > 1) {
+        return HARM_CHANGES;
+    }
     for (size_t i = 0; i < sizeof harms / sizeof harms[0]; i++) {
         if (slice_is_one_of(name, harms[i].commands) &&
             (harms[i].subcommands == NULL || slice_is_one_of(first, harms[i].subcommands))) {

@@ -69,7 +69,7 @@ enum key_home moved_keys_find(struct moved_keys *moved, const struct map *presen
         moved->directory = shard_directory_decode(shard_stored_directory(present));
         moved->records_digest = map_items_digest(present, SHARDS_DATABASE);
     }
-    const unsigned owner = moved->directory->owners[key_slot(key.name)];
+    const unsigned owner = moved->directory->owners[pins_slot(&present->shard.pins, key.name)];
     const bool is_reached = moved->first_indexes != NULL && moved->first_indexes[owner] <= index;
     return !is_reached && shard_directory_descends(moved->directory, owner, present->shard.number)
                ? KEY_IS_STRANDED

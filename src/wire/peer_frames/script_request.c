@@ -191,7 +191,7 @@ static int find_foreign_slot(struct slice part, const struct shard_state *shard)
         struct reader keys = reader_of(script.strings);
         for (uint32_t i = 0; slot < 0 && i < script.key_count; i++) {
             const struct slice key = reader_sized(&keys);
-            slot = shard_state_owns_key(shard, key) ? -1 : (int)key_slot(key);
+            slot = shard_state_owns_key(shard, key) ? -1 : (int)pins_slot(&shard->pins, key);
         }
     }
     return slot;

@@ -6,6 +6,7 @@
 #include "client/client.h"
 #include "config/program/clock.h"
 #include "tools/connection/found.h"
+#include "tools/shell/shard_admin/shard_pins.h"
 #include "tools/shell/status/cluster_map.h"
 
 #include <stdlib.h>
@@ -306,8 +307,30 @@ static void show_result(const struct assembling *assembling)
     json_decref(array);
 }
 
-static enum exit_status run(struct assembling *assembling, const uint8_t *owners, bool is_forced)
+/* The other shards serve only after they have copied the rules from shard 0. */
+static enum exit_status send_pins(struct assembling *assembling, const struct options *options)
 {
+    struct cli *cli = assembling->cli;
+    struct pin_rules added;
+    if (!pins_have_options(options)) {
+        return EXIT_DONE;
+    }
+    if (assembling->plan.steps[0] != ASSEMBLY_NEW) {
+        return output_refuse(&cli->output,
+                             "shard 0 was assembled before, and keeps its prefix rules: omit them "
+                             "here, and change them with '%sshard pins'",
+                             output_program(&cli->output));
+    }
+    const enum exit_status exit_status =
+        pins_read_options(cli, options, &(struct pin_rules){0}, &added);
+    const int status = exit_status == EXIT_DONE ? pins_add(assembling->clients[0], &added) : 0;
+    return status == 0 ? exit_status : fail_at(cli, 0, status);
+}
+
+static enum exit_status run(struct assembling *assembling, const uint8_t *owners,
+                            const struct options *options)
+{
+    const bool is_forced = options_number(options, OPTION_FORCE) != 0;
     struct prng chance;
     prng_init(&chance, io_random(assembling->cli->client->loop->io));
     /* A shard that has lost all its data waits for its founding. */
@@ -320,6 +343,7 @@ static enum exit_status run(struct assembling *assembling, const uint8_t *owners
         return output_refuse(&assembling->cli->output, "%s", assembling->plan.error);
     }
     exit_status = exit_status != EXIT_DONE || is_forced ? exit_status : check_losses(assembling);
+    exit_status = exit_status != EXIT_DONE ? exit_status : send_pins(assembling, options);
     exit_status = exit_status != EXIT_DONE ? exit_status : send_all(assembling);
     exit_status = exit_status != EXIT_DONE ? exit_status : await_shards(assembling);
     if (exit_status == EXIT_DONE) {
@@ -328,11 +352,12 @@ static enum exit_status run(struct assembling *assembling, const uint8_t *owners
     return exit_status;
 }
 
-enum exit_status shards_assemble(struct cli *cli, const uint8_t *owners, bool is_forced)
+enum exit_status shards_assemble(struct cli *cli, const uint8_t *owners,
+                                 const struct options *options)
 {
     struct assembling *assembling = memory_new(1, sizeof *assembling);
     assembling->cli = cli;
-    const enum exit_status exit_status = run(assembling, owners, is_forced);
+    const enum exit_status exit_status = run(assembling, owners, options);
     for (size_t i = 0; i < assembling->count; i++) {
         free(assembling->candidates[i].report.directory);
     }

@@ -3,6 +3,7 @@
 #include "base/fixed_text.h"
 #include "tools/migrate/from_redis/slot_map.h"
 #include "tools/migrate/url.h"
+#include "tools/shell/shard_admin/shard_pins.h"
 
 /* ---- assemble --like ---- */
 
@@ -103,7 +104,7 @@ static enum exit_status shards_assemble_like(struct cli *cli, const struct optio
         owners[slot] = (uint8_t)like.map->owners[slot];
     }
     slot_map_free(like.map);
-    return is_read ? shards_assemble(cli, owners, options_number(options, OPTION_FORCE) != 0)
+    return is_read ? shards_assemble(cli, owners, options)
                    : output_refusal(&cli->output, "refused", "%s", like.error);
 }
 
@@ -114,7 +115,7 @@ static enum exit_status run_assemble(struct cli *cli, const struct cli_call *cal
     if (options_given(call->options, OPTION_LIKE)) {
         return shards_assemble_like(cli, call->options);
     }
-    return shards_assemble(cli, NULL, options_number(call->options, OPTION_FORCE) != 0);
+    return shards_assemble(cli, NULL, call->options);
 }
 
 static enum exit_status run_list(struct cli *cli, const struct cli_call *call)
@@ -132,6 +133,8 @@ static enum exit_status run_check(struct cli *cli, const struct cli_call *call)
     return shard_check_run(cli, call->count > 1);
 }
 
+#define RULE_OPTIONS " [--pin PREFIXES] [--spread PREFIXES] [--loose PREFIXES]"
+
 static const struct part {
     const char *name;
     const char *usage; /* It also tells which of the options below the subcommand has. */
@@ -140,11 +143,13 @@ static const struct part {
     enum exit_status (*run)(struct cli *cli, const struct cli_call *call);
 } parts[] = {
     {"list", "", 1, 1, run_list},
-    {"assemble", " [--like URL] [--force]", 1, 1, run_assemble},
+    {"assemble", " [--like URL]" RULE_OPTIONS " [--force]", 1, 1, run_assemble},
     {"check", " [reset]", 1, 2, run_check},
+    {"pins", PINS_USAGE, 1, SIZE_MAX, shard_pins_run},
     {"move", " SHARD FROM-HOST TO-HOST [--dry-run] [--force]", 4, 4, shard_move_run},
     {"split",
-     " [SHARD HOST... [--witness HOST]] [--slots LIST] [--accept LIST] [--dry-run] [--yes] "
+     " [SHARD HOST... [--witness HOST]] [--slots LIST] [--accept LIST]" RULE_OPTIONS
+     " [--dry-run] [--yes] "
      "[--no-wait] [--force]",
      1, SIZE_MAX, split_run},
     {"cancel", "", 1, 1, split_cancel},
@@ -152,11 +157,13 @@ static const struct part {
 
 static bool fits(const struct part *part, const struct cli_call *call)
 {
-    static const enum option_id ids[] = {OPTION_LIKE,  OPTION_FORCE, OPTION_DRY_RUN, OPTION_WITNESS,
-                                         OPTION_SLOTS, OPTION_YES,   OPTION_NO_WAIT, OPTION_ACCEPT};
+    static const enum option_id ids[] = {
+        OPTION_LIKE,    OPTION_FORCE,  OPTION_DRY_RUN, OPTION_WITNESS, OPTION_SLOTS, OPTION_YES,
+        OPTION_NO_WAIT, OPTION_ACCEPT, OPTION_PIN,     OPTION_SPREAD,  OPTION_LOOSE};
     for (size_t i = 0; i < sizeof ids / sizeof ids[0]; i++) {
-        if (options_given(call->options, ids[i]) &&
-            strstr(part->usage, option_table[ids[i]].name) == NULL) {
+        char typed[32];
+        (void)snprintf(typed, sizeof typed, "--%s", option_table[ids[i]].name);
+        if (options_given(call->options, ids[i]) && strstr(part->usage, typed) == NULL) {
             return false;
         }
     }

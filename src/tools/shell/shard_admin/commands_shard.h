@@ -20,16 +20,22 @@ enum exit_status shard_move_run(struct cli *cli, const struct cli_call *call);
 /* With `resets`, the servers first forget their findings. */
 enum exit_status shard_check_run(struct cli *cli, bool resets);
 
+/* Returns the rules that the cluster lacks, by what the servers have counted. */
+enum exit_status shard_check_propose(struct cli *cli, struct pin_rules *ret_proposed);
+
 /* Refuses to split `parent` if it has an obstacle, or a finding that is not in the list `accepted`,
- * which may be NULL. Only a cluster without shards has findings. */
+ * which may be NULL. Only a cluster without shards has findings. `added` are rules that it is
+ * about to get. */
 enum exit_status shard_check_admit_split(struct cli *cli, struct kvapp_client *parent,
-                                         bool has_shards, const char *accepted);
+                                         bool has_shards, const char *accepted,
+                                         const struct pin_rules *added);
 
 /* ---- assemble.c ---- */
 
 /* Gives each new or restored shard its slots, and waits until it serves them. `owners` has the
- * shard of each slot, or is NULL for equal ranges. */
-enum exit_status shards_assemble(struct cli *cli, const uint8_t *owners, bool is_forced);
+ * shard of each slot, or is NULL for equal ranges. `options` has --force and the prefix rules. */
+enum exit_status shards_assemble(struct cli *cli, const uint8_t *owners,
+                                 const struct options *options);
 
 /* Asks a cluster for its report, cluster id and members. The caller frees the directory. */
 int shards_describe(struct kvapp_client *client, struct shard_candidate *candidate);

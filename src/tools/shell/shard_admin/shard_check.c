@@ -11,7 +11,9 @@
 #include "config/wrap.h"
 #include "redis/state/resp/resp_client.h"
 #include "redis/state/slot_problems.h"
+#include "tools/shell/shard_admin/pin_proposal.h"
 #include "tools/shell/shard_admin/scope.h"
+#include "tools/shell/shard_admin/shard_pins.h"
 #include "tools/shell/table.h"
 
 #include <ctype.h>
@@ -31,9 +33,12 @@ struct report {
     char mode[16];       /* the leader's, if it has replied; empty: no server has */
     uint64_t counted_ms; /* the shortest time of any server */
     struct buf findings; /* struct finding */
-    struct buf askers;   /* the same, for the clients that have asked for the slots */
+    struct buf stems;    /* struct seen_stem */
     json_t *obstacles;
     json_t *missing; /* the servers that have not replied */
+    bool is_solved;  /* Rules that were added after the findings solve all that they can. */
+    struct pin_rules proposed;
+    struct pins_report outcome; /* with those rules */
 };
 
 static struct finding *findings_in(const struct buf *table, size_t *ret_count)
@@ -105,11 +110,31 @@ static void take_finding(struct report *report, struct values *values)
     finding.problem = slot_problem_find(slice_of_string(reason));
     finding.count = (uint64_t)next(values, KVAPP_VALUE_INTEGER).integer;
     finding.idle_ms = (uint64_t)next(values, KVAPP_VALUE_INTEGER).integer;
-    const bool is_asker = strcmp(reason, "asked") == 0;
-    values->is_malformed |= !is_asker && finding.problem == SLOT_PROBLEMS;
-    if (!values->is_malformed) {
-        merge(is_asker ? &report->askers : &report->findings, &finding);
+    if (strcmp(reason, "asked") == 0) {
+        return; /* Release 0.8 lists its cluster clients, too. */
     }
+    values->is_malformed |= finding.problem == SLOT_PROBLEMS;
+    if (!values->is_malformed) {
+        merge(&report->findings, &finding);
+    }
+}
+
+static void take_stem(struct report *report, struct values *values)
+{
+    (void)next(values, KVAPP_VALUE_ARRAY);
+    const struct kvapp_value name = next(values, KVAPP_VALUE_BYTES);
+    struct seen_stem added = {.stem.size = (uint8_t)least(name.size, STEM_SIZE_MAX)};
+    slice_copy(added.stem.bytes, slice_of(name.bytes, added.stem.size));
+    added.needs = (unsigned)next(values, KVAPP_VALUE_INTEGER).integer;
+    added.key_count = (uint64_t)next(values, KVAPP_VALUE_INTEGER).integer;
+    struct seen_stem *stems = (struct seen_stem *)report->stems.data;
+    for (size_t i = 0; i < report->stems.size / sizeof added; i++) {
+        if (slice_equal(stem_slice(&stems[i].stem), stem_slice(&added.stem))) {
+            stems[i].needs |= added.needs;
+            return;
+        }
+    }
+    buf_append(&report->stems, &added, sizeof added);
 }
 
 /* Returns NULL, or why the reply is of no use. */
@@ -117,7 +142,7 @@ static const char *take_reply(struct report *report, const struct kvapp_reply *r
 {
     struct values values = {.reply = reply};
     char mode[sizeof report->mode];
-    (void)next(&values, KVAPP_VALUE_ARRAY);
+    const bool has_stems = next(&values, KVAPP_VALUE_ARRAY).count > 4;
     next_text(&values, mode, sizeof mode);
     const uint64_t counted_ms = (uint64_t)next(&values, KVAPP_VALUE_INTEGER).integer;
     if (!values.is_malformed) {
@@ -132,6 +157,10 @@ static const char *take_reply(struct report *report, const struct kvapp_reply *r
     }
     for (size_t n = next(&values, KVAPP_VALUE_ARRAY).count; n > 0 && !values.is_malformed; n--) {
         take_finding(report, &values);
+    }
+    for (size_t n = has_stems ? next(&values, KVAPP_VALUE_ARRAY).count : 0;
+         n > 0 && !values.is_malformed; n--) {
+        take_stem(report, &values);
     }
     return values.is_malformed ? "its reply is not understood; use the same kvapp version" : NULL;
 }
@@ -172,7 +201,7 @@ static void report_done(struct report *report)
     json_decref(report->obstacles);
     json_decref(report->missing);
     buf_done(&report->findings);
-    buf_done(&report->askers);
+    buf_done(&report->stems);
 }
 
 static const char *missing_field(const struct report *report, size_t position, const char *field)
@@ -182,32 +211,49 @@ static const char *missing_field(const struct report *report, size_t position, c
 
 /* ---- judging ---- */
 
-/* ioredis and Lettuce ask on connections with their own names, which may lack the library. */
-static bool is_same_client(const struct finding *asker, const struct finding *client)
+static int compare_stems(const void *one, const void *other)
 {
-    const struct slice name = slice_of_string(asker->fields[NAME]);
-    const bool is_helper = slice_has_prefix(name, slice_of_string("ioredis-cluster(")) ||
-                           slice_has_prefix(name, slice_of_string("lettuce#"));
-    for (enum field field = NAME; field < FIELDS; field++) {
-        const bool may_differ =
-            is_helper && (field == NAME || (field == LIBRARY && asker->fields[field][0] == '\0'));
-        if (!may_differ && strcmp(asker->fields[field], client->fields[field]) != 0) {
-            return false;
-        }
-    }
-    return true;
+    return slice_compare(stem_slice(&((const struct seen_stem *)one)->stem),
+                         stem_slice(&((const struct seen_stem *)other)->stem));
 }
 
-static bool is_cluster_client(const struct report *report, const struct finding *client)
+static bool needs_pins(const struct report *report)
 {
     size_t count = 0;
-    const struct finding *askers = findings_in(&report->askers, &count);
+    const struct finding *findings = findings_in(&report->findings, &count);
     for (size_t i = 0; i < count; i++) {
-        if (is_same_client(&askers[i], client)) {
+        if (slot_problem_needs_pins(findings[i].problem)) {
             return true;
         }
     }
     return false;
+}
+
+/* Proposes rules for the findings, in addition to the cluster's and to `added`, which may be NULL.
+ */
+static int propose(struct kvapp_client *client, const struct pin_rules *added,
+                   struct report *report)
+{
+    if (!needs_pins(report)) {
+        return 0;
+    }
+    const int status = pins_ask(client, NULL, &report->outcome);
+    if (status != 0) { /* Below LEVEL_PINS, the findings remain. */
+        return status == KV_ERR_COMMAND_UNKNOWN ? 0 : status;
+    }
+    struct seen_stem *stems = (struct seen_stem *)report->stems.data;
+    const size_t count = report->stems.size / sizeof *stems;
+    struct pin_rules rules = report->outcome.pins.rules;
+    if (added != NULL) {
+        pin_rules_merge(&rules, added);
+    }
+    if (count > 0) {
+        qsort(stems, count, sizeof *stems, compare_stems);
+    }
+    pins_propose(&rules, stems, count, report->outcome.key_count, &report->proposed);
+    report->is_solved = report->proposed.size == 0 && pins_cover(&rules, stems, count);
+    pin_rules_merge(&rules, &report->proposed);
+    return pins_ask(client, &rules, &report->outcome);
 }
 
 static int compare_findings(const void *one, const void *other)
@@ -221,7 +267,7 @@ static int compare_findings(const void *one, const void *other)
                                 : memcmp(a->fields, b->fields, sizeof a->fields);
 }
 
-/* Drops the cluster clients, and sorts the rest. Returns whether anything would fail. */
+/* Drops the findings that are solved, and sorts the rest. Returns whether anything would fail. */
 static bool sift(struct report *report)
 {
     size_t count = 0;
@@ -229,8 +275,8 @@ static bool sift(struct report *report)
     struct finding *findings = findings_in(&report->findings, &count);
     bool fails = json_array_size(report->obstacles) > 0;
     for (size_t i = 0; i < count; i++) {
-        if (findings[i].problem != SLOT_PLAIN_CLIENT || !is_cluster_client(report, &findings[i])) {
-            fails |= slot_problem_rows[findings[i].problem].severity != SLOT_DIFFERS;
+        if (!report->is_solved || !slot_problem_needs_pins(findings[i].problem)) {
+            fails |= !slot_problem_rows[findings[i].problem].is_warning;
             findings[kept++] = findings[i];
         }
     }
@@ -256,15 +302,15 @@ static enum exit_status advise(const struct cli *cli, const struct report *repor
                          "this command shows those that would fail with shards.",
                          program);
     }
+    if (report->proposed.size > 0) {
+        return EXPLAINED(EXIT_NOT, next_step, SENTENCE_SIZE,
+                         "When every application has run, including rare jobs, run '%sshard pins "
+                         "apply' to add the proposed rules, and check again.",
+                         program);
+    }
     if (fails) {
         return EXPLAINED(EXIT_NOT, next_step, SENTENCE_SIZE,
                          "Fix these problems, run '%sshard check reset', and check again later.",
-                         program);
-    }
-    if (strcmp(report->mode, "count") == 0) {
-        return EXPLAINED(EXIT_DONE, next_step, SENTENCE_SIZE,
-                         "When every application has run, including rare jobs, and this report "
-                         "still shows no failure, run '%sconfig set check-slots enforce'.",
                          program);
     }
     return EXPLAINED(EXIT_DONE, next_step, SENTENCE_SIZE,
@@ -286,8 +332,7 @@ static json_t *finding_json(const struct finding *finding, const char *absent)
 {
     static const char *const names[FIELDS] = {"command", "name", "library", "user", "host"};
     const struct slot_problem_row *row = &slot_problem_rows[finding->problem];
-    json_t *object =
-        json_pack("{s:s, s:b}", "reason", row->name, "warning", row->severity == SLOT_DIFFERS);
+    json_t *object = json_pack("{s:s, s:b}", "reason", row->name, "warning", row->is_warning);
     for (size_t field = 0; field < FIELDS; field++) {
         const char *text = finding->fields[field];
         output_set(object, names[field], output_json_text(text[0] == '\0' ? absent : text));
@@ -304,8 +349,7 @@ static size_t print_problem(FILE *out, const struct finding *findings, size_t co
     const struct slot_problem_row *row = &slot_problem_rows[findings->problem];
     json_t *rows = json_array();
     size_t i = 0;
-    const int column =
-        fprintf(out, "\n%s%s:", row->name, row->severity == SLOT_DIFFERS ? " (warning)" : "");
+    const int column = fprintf(out, "\n%s%s:", row->name, row->is_warning ? " (warning)" : "");
     (void)wrap_text(out, row->advice, (size_t)column - 1, 0);
     (void)fputc('\n', out);
     for (; i < count && findings[i].problem == findings->problem; i++) {
@@ -326,6 +370,11 @@ static void print_findings(FILE *out, const struct report *report)
     const struct finding *findings = findings_in(&report->findings, &count);
     for (size_t i = 0; i < count;) {
         i += print_problem(out, findings + i, count - i);
+    }
+    if (report->proposed.size > 0) {
+        (void)fputs("\nProposed prefix rules:\n", out);
+        pins_print(out, &report->proposed);
+        pins_print_share(out, &report->outcome);
     }
 }
 
@@ -398,11 +447,8 @@ static void list_unaccepted(const struct report *report, const char *accepted, s
     const struct finding *findings = findings_in(&report->findings, &count);
     for (const struct finding *finding = findings; finding != findings + count; finding++) {
         const struct slot_problem_row *row = &slot_problem_rows[finding->problem];
-        const enum field subject = finding->fields[COMMAND][0] != '\0' ? COMMAND
-                                   : finding->fields[NAME][0] != '\0'  ? NAME
-                                                                       : HOST;
-        if (row->severity != SLOT_DIFFERS) {
-            add_name(names, accepted, row->name, finding->fields[subject]);
+        if (!row->is_warning) {
+            add_name(names, accepted, row->name, finding->fields[COMMAND]);
         }
     }
     for (size_t i = 0; i < json_array_size(report->missing) && strcmp(report->mode, "off") != 0;
@@ -432,7 +478,8 @@ static enum exit_status refuse_findings(struct cli *cli, struct report *report,
         program,
         report->findings.size > 0 ? "has found requests that would fail after the split"
                                   : "lacks the report of a member",
-        report->findings.size > 0
+        report->proposed.size > 0 ? "Add the proposed rules with `shard pins apply`."
+        : report->findings.size > 0
             ? "Fix the applications, run `shard check reset`, and check again later."
             : "Start that member.",
         accepted == NULL ? "" : accepted, accepted == NULL ? "" : ",", (const char *)names.data);
@@ -441,10 +488,12 @@ static enum exit_status refuse_findings(struct cli *cli, struct report *report,
 }
 
 enum exit_status shard_check_admit_split(struct cli *cli, struct kvapp_client *parent,
-                                         bool has_shards, const char *accepted)
+                                         bool has_shards, const char *accepted,
+                                         const struct pin_rules *added)
 {
     struct report report;
-    const int status = collect(parent, false, &report);
+    int status = collect(parent, false, &report);
+    status = status != 0 ? status : propose(parent, added, &report);
     enum exit_status exit_status = EXIT_DONE;
     if (status != 0) {
         exit_status = cli_show_error(cli, status);
@@ -486,6 +535,26 @@ static enum exit_status reset_shards(struct cli *cli)
     return EXIT_DONE;
 }
 
+enum exit_status shard_check_propose(struct cli *cli, struct pin_rules *ret_proposed)
+{
+    struct report report;
+    int status = collect(cli->client, false, &report);
+    status = status != 0 ? status : propose(cli->client, NULL, &report);
+    enum exit_status exit_status = status == 0 ? EXIT_DONE : cli_show_error(cli, status);
+    if (status == 0 && json_array_size(report.missing) > 0) {
+        exit_status =
+            output_refuse(&cli->output, "the proposal needs the report of %s: %s",
+                          missing_field(&report, 0, "address"), missing_field(&report, 0, "error"));
+    } else if (status == 0 &&
+               (strcmp(report.mode, "off") == 0 || scope_discover(cli) == SHARDS_PRESENT)) {
+        exit_status = output_refuse(&cli->output, "only a cluster without shards proposes rules, "
+                                                  "and only with the setting `check-slots count`");
+    }
+    *ret_proposed = report.proposed;
+    report_done(&report);
+    return exit_status;
+}
+
 enum exit_status shard_check_run(struct cli *cli, bool resets)
 {
     const enum shard_presence presence = scope_discover(cli);
@@ -497,7 +566,8 @@ enum exit_status shard_check_run(struct cli *cli, bool resets)
                               "this cluster has shards already; `shard list` shows them");
     }
     struct report report;
-    const int status = collect(cli->client, resets, &report);
+    int status = collect(cli->client, resets, &report);
+    status = status != 0 ? status : propose(cli->client, NULL, &report);
     if (status != 0) {
         report_done(&report);
         return cli_show_error(cli, status);
@@ -505,12 +575,13 @@ enum exit_status shard_check_run(struct cli *cli, bool resets)
     char next_step[SENTENCE_SIZE];
     const enum exit_status exit_status = advise(cli, &report, sift(&report), next_step);
     if (cli->output.json) {
-        output_json(&cli->output, json_pack("{s:b, s:s?, s:I, s:o, s:O, s:O, s:s}", "ok",
-                                            exit_status == EXIT_DONE, "mode",
-                                            report.mode[0] == '\0' ? NULL : report.mode,
-                                            "counted_ms", (json_int_t)report.counted_ms, "findings",
-                                            findings_json(&report), "obstacles", report.obstacles,
-                                            "missing", report.missing, "next", next_step));
+        output_json(
+            &cli->output,
+            json_pack("{s:b, s:s?, s:I, s:o, s:o, s:O, s:O, s:s}", "ok", exit_status == EXIT_DONE,
+                      "mode", report.mode[0] == '\0' ? NULL : report.mode, "counted_ms",
+                      (json_int_t)report.counted_ms, "findings", findings_json(&report),
+                      "proposed_rules", pins_json(&cli->output, &report.proposed), "obstacles",
+                      report.obstacles, "missing", report.missing, "next", next_step));
     } else {
         print_text(cli->output.out, &report, next_step);
     }

@@ -15,6 +15,7 @@ struct split_job {
     struct machine_place hosts[MEMBERS_MAX];
     bool slots[SLOTS];
     struct split_wish wish;
+    struct pin_rules added_pins; /* by the options */
 
     /* The cluster. One without shards counts as one shard, whose report has no directory. */
     size_t count;

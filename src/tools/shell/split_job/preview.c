@@ -9,6 +9,7 @@
 #include "tools/setup/host_list.h"
 #include "tools/shell/shard_admin/commands_shard.h"
 #include "tools/shell/shard_admin/machine_room.h"
+#include "tools/shell/shard_admin/shard_pins.h"
 #include "tools/shell/status/info.h"
 #include "tools/shell/table.h"
 
@@ -27,7 +28,9 @@ struct estimate {
     struct amount whole;
     struct amount moved;
     struct member_needs needs;
-    bool is_enforced; /* the setting check-slots */
+    bool is_checked;         /* by the setting check-slots */
+    bool has_old_level;      /* The cluster is below LEVEL_PINS. */
+    struct pins_report pins; /* with the rules of the options */
 };
 
 /* ---- asking the parent ---- */
@@ -51,12 +54,35 @@ static int ask_setting(struct redis_link *link, struct estimate *estimate)
     const int status = redis_link_call(link, 0, words, 3, &reply);
     struct reader values = reader_of(slice_of(reply.data, status == 0 ? reply.size : 0));
     for (struct reply_value value; values.left > 0 && reply_value_next(&values, &value);) {
-        estimate->is_enforced = slice_is_word(value.bytes, "enforce");
+        estimate->is_checked = slice_is_one_of(value.bytes, "count enforce");
     }
     return status;
 }
 
-/* Only the keys of database 0 move, and they are taken to be of average size. */
+static enum exit_status ask_pins(struct split_job *job, struct estimate *estimate)
+{
+    struct kvapp_client *parent = job->clients[job->parent];
+    const bool has_options = pins_have_options(job->options);
+    if (has_options && job->count > 1) {
+        return split_refuse(
+            job, "the cluster has shards already, so change the prefix rules with '%sshard pins'",
+            output_program(&job->cli->output));
+    }
+    int status = pins_ask(parent, NULL, &estimate->pins);
+    estimate->has_old_level = status == KV_ERR_COMMAND_UNKNOWN;
+    if (status != 0) {
+        return estimate->has_old_level && !has_options ? EXIT_DONE
+                                                       : cli_show_error(job->cli, status);
+    }
+    const enum exit_status exit_status =
+        pins_read_options(job->cli, job->options, &estimate->pins.pins.rules, &job->added_pins);
+    status = exit_status == EXIT_DONE ? pins_ask(parent, &job->added_pins, &estimate->pins) : 0;
+    pin_rules_merge(&estimate->pins.pins.rules, &job->added_pins);
+    return status == 0 ? exit_status : cli_show_error(job->cli, status);
+}
+
+/* Only the keys of database 0 move, unless they are pinned, and they are taken to be of average
+ * size. */
 static enum exit_status ask_parent(const struct split_job *job, struct estimate *estimate)
 {
     struct redis_link *link = redis_link_new(job->clients[job->parent], NULL, 0);
@@ -73,7 +99,7 @@ static enum exit_status ask_parent(const struct split_job *job, struct estimate 
         for (unsigned database = 0; database < REDIS_DATABASES; database++) {
             whole->keys += keys_of_database(&info, database);
         }
-        estimate->moved.keys = keys_of_database(&info, 0) *
+        estimate->moved.keys = minus(keys_of_database(&info, 0), estimate->pins.pinned_count) *
                                shard_directory_count_slots(&job->plan.after, job->child) /
                                shard_directory_count_slots(&job->plan.before, job->parent);
         estimate->moved.bytes = (uint64_t)((double)whole->bytes * (double)estimate->moved.keys /
@@ -143,14 +169,21 @@ static void show(struct split_job *job, const struct estimate *estimate)
     }
     output_set(job->result, "shards", sides);
     output_set(job->result, "servers", servers);
+    const struct pin_rules *rules = &estimate->pins.pins.rules;
+    output_set(job->result, "rules", pins_json(&job->cli->output, rules));
+    output_set_number(job->result, "pinned_keys", estimate->pins.pinned_count);
     if (job->cli->output.json) {
         return;
     }
     FILE *out = job->cli->output.out;
     if (job->reports[0].directory == NULL) {
-        (void)fputs("The cluster becomes shard 0, and its applications then need a Redis Cluster "
-                    "client.\nDatabases 1 to 15 and etcd's keys stay there.\n",
+        (void)fputs("The cluster becomes shard 0. Databases 1 to 15 and etcd's keys stay there.\n",
                     out);
+    }
+    if (job->parent == 0 && rules->size > 0) {
+        (void)fputs("The prefix rules are:\n", out);
+        pins_print(out, rules);
+        pins_print_share(out, &estimate->pins);
     }
     (void)fprintf(out, "Splitting shard %u creates shard %u. If the keys are spread evenly:\n\n",
                   job->parent, job->child);
@@ -185,14 +218,15 @@ static enum exit_status check_clients(const struct split_job *job)
 {
     return shard_check_admit_split(job->cli, job->clients[job->parent],
                                    job->reports[0].directory != NULL,
-                                   options_string(job->options, OPTION_ACCEPT));
+                                   options_string(job->options, OPTION_ACCEPT), &job->added_pins);
 }
 
 enum exit_status split_preview(struct split_job *job)
 {
     const char *program = output_program(&job->cli->output);
     struct estimate estimate = {0};
-    enum exit_status exit_status = ask_parent(job, &estimate);
+    enum exit_status exit_status = ask_pins(job, &estimate);
+    exit_status = exit_status != EXIT_DONE ? exit_status : ask_parent(job, &estimate);
     if (exit_status != EXIT_DONE) {
         return exit_status;
     }
@@ -201,9 +235,15 @@ enum exit_status split_preview(struct split_job *job)
     if (exit_status != EXIT_DONE || split_has_flag(job, OPTION_FORCE)) {
         return exit_status;
     }
-    if (job->reports[0].directory == NULL && !estimate.is_enforced) {
+    if (job->reports[0].directory == NULL && estimate.has_old_level) {
         return split_refuse(job,
-                            "the first split needs the setting `check-slots enforce`, because "
+                            "only Redis Cluster clients could use the shards before '%supgrade "
+                            "finish'. Run that first, or add --force",
+                            program);
+    }
+    if (job->reports[0].directory == NULL && !estimate.is_checked) {
+        return split_refuse(job,
+                            "the first split needs the setting `check-slots count`, because "
                             "requests that span slots fail afterwards. Run '%sshard check' for the "
                             "steps, or add --force",
                             program);

@@ -13,6 +13,7 @@
 #include "config/program/clock.h"
 #include "tools/shell/new_member.h"
 #include "tools/shell/shard_admin/scope.h"
+#include "tools/shell/shard_admin/shard_pins.h"
 #include "tools/shell/split_job/job.h"
 #include "tools/shell/split_job/progress.h"
 
@@ -122,6 +123,10 @@ static enum exit_status check_assembled(const struct split_job *job)
 
 static enum exit_status send_plan(const struct split_job *job)
 {
+    const int pins_status = pins_add(job->clients[0], &job->added_pins);
+    if (pins_status != 0) {
+        return fail_at(job, 0, pins_status);
+    }
     for (size_t shard = 0; shard < job->count && job->reports[0].directory != NULL; shard++) {
         const int status = send_step(job, shard, "prepare", &job->plan.before);
         if (status != 0) {
