@@ -105,10 +105,10 @@ bool library_was_deleted(const struct map *map, struct slice name)
 
 /* Shard 0 has checked the names of the functions. Here, one may still belong to a library whose
  * change comes later in the copy, or that only this shard has. */
-static void install(struct map *map, const struct item *item)
+static void install(struct map *map, const struct item *item, bool was_loaded)
 {
     const struct slice name = slice_after(item->key, PREFIX_SIZE);
-    const bool replaces = item->value.data[SHARED_LIBRARY_HEADER_SIZE - 1] != 0;
+    const bool replaces = was_loaded || item->value.data[SHARED_LIBRARY_HEADER_SIZE - 1] != 0;
     if (!function_name_is_valid(name) || (!replaces && library_exists(map, name))) {
         return;
     }
@@ -133,7 +133,7 @@ static void install_flush(struct map *map)
     libraries_clear(map);
     buf_set(&key, flush_key);
     for (const struct item *item; (item = next(map, &key, &room)) != NULL;) {
-        install(map, item);
+        install(map, item, false);
     }
     buf_done(&key);
 }
@@ -147,6 +147,6 @@ void library_install_published(struct map *map, struct slice key, bool was_loade
     } else if (item != NULL && key.size == PREFIX_SIZE) {
         install_flush(map);
     } else if (item != NULL) {
-        install(map, item);
+        install(map, item, was_loaded);
     }
 }

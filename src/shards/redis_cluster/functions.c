@@ -7,9 +7,13 @@
 
 bool functions_are_shared(const struct handler_call *call, const struct command_row *row)
 {
-    return row_changes_libraries(row) && view_level(call->front->node) >= LEVEL_SHARED_FUNCTIONS &&
-           (call->redis->mode != REDIS_MODE_MULTI || !call->front->shards->is_sharded ||
-            route_forwards(call->connection));
+    if (!row_changes_libraries(row) || view_level(call->front->node) < LEVEL_SHARED_FUNCTIONS) {
+        return false;
+    }
+    const bool addresses_one_shard = call->front->shards->is_sharded
+                                         ? !route_forwards(call->connection)
+                                         : call->redis->may_span_slots;
+    return call->redis->mode != REDIS_MODE_MULTI || !addresses_one_shard;
 }
 
 static bool deletes_own_library(const struct handler_call *call)
