@@ -195,6 +195,7 @@ PROPOSALS: list[tuple[Requests, list[str]]] = [
     (JOBS + transaction(("INCR", "rq:{u}"), ("INCR", "stats:{u}")), ["pin rq:", "pin stats:"]),
     (BROKER + JOBS + cached("page:b", "page:f") + [("SET", "task-meta-4f1c9a", 1)],
      ["pin ", "spread page:", "loose page:", "spread task-meta-"]),
+    ([("SUNION", "task", "done"), ("SET", "task-meta-7", 1)], ["pin ", "spread task-meta-"]),
     # The prefix "task-" would also spread a key that must be pinned.
     ([("SET", "task-7", 1), ("SUNION", "task-list", "done")], ["pin "]),
     # With too many namespaces to record, none is known to be safe.

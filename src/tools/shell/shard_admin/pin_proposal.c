@@ -137,8 +137,10 @@ bool pins_cover(const struct pin_rules *rules, const struct seen_stem *stems, si
     for (size_t i = 0; i < count; i++) {
         const struct slice stem = stem_slice(&stems[i].stem);
         const unsigned needs = stems[i].needs & (STEM_NEEDS_PIN | STEM_MAY_DIVIDE);
+        /* A longer prefix may divide the keys of a stem, unless it makes another stem. */
+        const bool may_be_divided = stem.size > 0 && stem.data[stem.size - 1] == ':';
         const bool is_whole =
-            pins_pin(&pins, stem) && (stem.size == 0 || pin_rules_are_uniform(rules, stem));
+            pins_pin(&pins, stem) && (!may_be_divided || pin_rules_are_uniform(rules, stem));
         if (needs != 0 && !is_whole && (needs != STEM_MAY_DIVIDE || !pins_is_loose(&pins, stem))) {
             return false;
         }
