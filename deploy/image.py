@@ -39,7 +39,7 @@ CONFIG = {
     "Entrypoint": ["kvapp"],
     "Cmd": ["server"],
     "WorkingDir": "/",
-    "ExposedPorts": {"8080/tcp": {}, "9080/tcp": {}, "10080/tcp": {}},
+    "ExposedPorts": {"8080/tcp": {}, "9080/tcp": {}, "10080/tcp": {}, "12080/tcp": {}},
     "Volumes": {"/data": {}},
     "StopSignal": "SIGTERM",
 }

@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 0d0946d6be64d1a77d5355ab5898359c86ede9b425dac26bc7567b9c283451dd
+# Checksum of the chart: b63745588d422d569ef98a8d6991f74cb310a84c836abc3398e8b1f91fd9ad37
 # To read the generated password: kubectl exec kvapp-0 -- kvapp config password
 ---
 # Source: kvapp/templates/servers.yaml

@@ -330,6 +330,11 @@ struct kvapp_node_options {
      * that is less, so that `kvapp undo` and `kvapp rewind` can read it [an hour; 1 GiB]. */
     uint64_t undo_retention_ms;
     uint64_t undo_retention_size;
+    /* Where Redis clients are told to find this server, if they are behind NAT: its host [NULL:
+     * that of its raft address], its client port and its direct port [0: the actual ones]. */
+    const char *announce_host;
+    uint32_t announce_port;
+    uint32_t announce_direct_port;
 };
 
 /* ---- changing options while the node runs ---- */

@@ -51,7 +51,8 @@ enum feature_level {
     LEVEL_IDLE_INDEX = 12,       /* Consumer groups index entries by their delivery time. */
     LEVEL_IDLE_TIME = 12,        /* OBJECT IDLETIME fails without an eviction policy. */
     LEVEL_BIT_RANGES = 12,       /* BITCOUNT and BITPOS check the range of a missing key. */
-    LEVEL_OVERWRITE_EVENTS = 12, /* Servers know the event classes o and c. */
+    LEVEL_NEWEST_SETTINGS = 12,  /* Servers know direct-port-offset, and the events o and c. */
+    LEVEL_CONTACTS = 12,         /* Members tell each other how clients reach them: contact.h. */
     LEVEL_SHARED_PATCHES = 12,   /* Shards copy only changes: store/slots/shared_items.h. */
     LEVEL_MACHINES = 12,         /* The cluster describes its machines: description.h. */
     LEVEL_ROOM = 12,             /* Members tell each other about indexes and shares of machines. */

@@ -102,7 +102,7 @@ static int execute_row(struct kvapp_client *client, const struct command_row *ro
     struct command command = command_call(row, client->database, buf_slice(&arguments));
     command.number = call_number(row, reader_of(command.arguments), 0);
     command.last = uses_random ? (int64_t)io_random(client->loop->io)
-                               : sets_overwrite_events(row, reader_of(command.arguments));
+                               : sets_newest_settings(row, reader_of(command.arguments));
     struct kvapp_reply reply;
     (void)client_call(client, &command, NULL, &reply);
     buf_done(&arguments);

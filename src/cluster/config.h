@@ -31,6 +31,7 @@ struct node_config {
     char http_names[4096];             /* additional names of this server, comma-separated */
     char audit_keys[1024]; /* comma-separated key prefixes; empty: no writes are audited */
     uint32_t client_port_offset;
+    char announce_host[ADDRESS_SIZE_MAX]; /* without brackets; empty: none was given */
     char data_dir[1024];
     struct kvapp_timing timing;
 };

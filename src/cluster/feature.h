@@ -37,7 +37,7 @@ struct runner_hooks {
     bool (*shares_state)(const struct kvapp_node *node);
 };
 
-enum { FEATURE_MESSAGES_MAX = 3 };
+enum { FEATURE_MESSAGES_MAX = 4 };
 
 /* Each hook may be NULL. */
 struct cluster_feature {

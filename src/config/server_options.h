@@ -265,6 +265,20 @@ SERVER_OPTION(REDIS_VERSION, "redis-version", OPTION_TEXT, "X.Y.Z", GROUP_REDIS,
             "version. It changes no command or reply. Defaults to 8.4.0 or 7.0.15, according to "
             "--redis-compatibility.")
 
+SERVER_OPTION(ANNOUNCE_HOST, "announce-host", OPTION_TEXT, "HOST", GROUP_REDIS,
+    FIELD(announce_host), .is_new = true,
+    .help = "The name or IP address under which all servers tell Redis clients of this one, for "
+            "clients behind NAT. Defaults to the host of its address in the cluster.")
+
+SERVER_OPTION(ANNOUNCE_PORT, "announce-port", OPTION_U64, "N", GROUP_REDIS,
+    FIELD(announce_port), RANGE(0, 65535), .initial = "0", .is_new = true,
+    .help = "The client port that is announced with that host. 0: the actual one.")
+
+SERVER_OPTION(ANNOUNCE_DIRECT_PORT, "announce-direct-port", OPTION_U64, "N", GROUP_REDIS,
+    FIELD(announce_direct_port), RANGE(0, 65535), .initial = "0", .is_new = true,
+    .help = "The direct port that is announced with that host. 0: the announced client port plus "
+            "--direct-port-offset.")
+
 SERVER_OPTION(ENABLE_DEBUG_COMMAND, "enable-debug-command", OPTION_ENUM, "WHO", GROUP_SECURITY,
     FIELD(debug_command), .initial = "no", .choices = "no|yes|local",
     .help = "Who can run DEBUG, which application tests use to stall a server or fill it with "
@@ -360,6 +374,12 @@ SERVER_OPTION(CHECK_SLOTS, "check-slots", OPTION_ENUM, "MODE", GROUP_REDIS,
     .help = "Prepares a cluster for shards. count: record the requests that would fail with "
             "shards, for `kvapp client shard check`. enforce: also treat Redis clients as a "
             "cluster with one shard does. Shards ignore it.")
+
+SERVER_OPTION(DIRECT_PORT_OFFSET, "direct-port-offset", OPTION_U64, "N", GROUP_REDIS,
+    CLUSTER_WIDE, RANGE(0, 65534), .initial = "0",
+    .help = "With shards, Redis Cluster clients use a direct port: the client port plus N. The "
+            "client port then serves the keys of all shards. 0: there is no direct port. A cluster "
+            "gets 3000 with its first shards, unless this is set.")
 
 SERVER_OPTION(REQUIREPASS, "requirepass", OPTION_TEXT, "PASSWORD", GROUP_SECURITY,
     CLUSTER_WIDE,

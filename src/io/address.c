@@ -116,6 +116,14 @@ sa_family_t address_family(const struct io_address *address)
     return family;
 }
 
+void address_set_port(struct io_address *address, uint16_t port)
+{
+    const in_port_t number = htons(port);
+    const size_t at = address_family(address) == AF_INET ? offsetof(struct sockaddr_in, sin_port)
+                                                         : offsetof(struct sockaddr_in6, sin6_port);
+    memcpy(address->bytes + at, &number, sizeof number);
+}
+
 static bool is_loopback(const struct io_address *address)
 {
     if (address_family(address) == AF_INET) {

@@ -29,6 +29,8 @@ bool address_host_is_loopback(const char *host);
 /* Whether all of the addresses are loopback addresses. */
 bool addresses_are_loopback(const struct io_addresses *addresses);
 
+void address_set_port(struct io_address *address, uint16_t port);
+
 /* Writes "host:port", with brackets around an IPv6 host. */
 void address_text(const struct io_address *address, char ret_text[ADDRESS_SIZE_MAX]);
 

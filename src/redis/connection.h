@@ -220,6 +220,8 @@ struct redis_server {
     uint64_t slot_losses;       /* that shards/redis_cluster/moved.c has told the clients of */
     struct pubsub pubsub;
     struct sentinel sentinel;
+    struct contacts *contacts;
+    const struct client_connection *info_client; /* whose INFO is being written, or NULL */
     struct replicas replicas;
     struct replication *replication;
     struct caller uploads_caller; /* drops uploads: redis/large_requests/upload.c */

@@ -199,7 +199,7 @@ static bool encode(const struct kvapp_node *node, const char *const *words, size
     }
     struct command command = command_call(row, 0, buf_slice(&arguments));
     command.number = call_number(row, reader_of(command.arguments), 0);
-    command.last = sets_overwrite_events(row, reader_of(command.arguments));
+    command.last = sets_newest_settings(row, reader_of(command.arguments));
     const bool is_allowed = command_level(&command) <= view_level(node);
     if (is_allowed) {
         command_encode(&command, out);

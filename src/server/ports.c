@@ -232,19 +232,22 @@ static void note_http_address(struct kvapp_node *node, uint32_t port)
 }
 
 /* Whether the server at this raft address is on this machine and has the port by default, also as
- * its HTTP port. */
+ * its HTTP port or its direct port. */
 static bool may_use_port(const struct node_config *config, const char *address, uint32_t port)
 {
     const uint32_t raft_port = raft_port_here(config, address);
     return uses_port(config, address, port) ||
-           (raft_port != 0 && port == raft_port + HTTP_PORT_OFFSET);
+           (raft_port != 0 &&
+            (port == raft_port + HTTP_PORT_OFFSET ||
+             port == raft_port + config->client_port_offset + DIRECT_PORT_OFFSET_DEFAULT));
 }
 
 /* Whether a server that the options or the log name may need the port. */
 static bool is_needed_by_member(const struct kvapp_node *node, uint32_t port)
 {
     const struct node_config *config = &node->config;
-    bool is_needed = may_use_port(config, config->join, port);
+    bool is_needed =
+        may_use_port(config, config->address, port) || may_use_port(config, config->join, port);
     for (size_t i = 0; i < config->members.count; i++) {
         is_needed = is_needed || may_use_port(config, config->members.at[i].address, port);
     }

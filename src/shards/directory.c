@@ -213,7 +213,7 @@ void directory_submit(struct caller *caller, struct buf *arguments, bool is_exac
 {
     struct command call = command_call(call_row(SHARD_NUMBER), 0, buf_slice(arguments));
     call.last = is_exact ? SHARED_IS_EXACT
-                         : sets_overwrite_events(call_row(SHARD_NUMBER), reader_of(call.arguments));
+                         : sets_newest_settings(call_row(SHARD_NUMBER), reader_of(call.arguments));
     submit_own((struct request){.caller = caller}, &call);
     buf_done(arguments);
 }

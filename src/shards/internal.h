@@ -7,6 +7,7 @@
 #include "io/send_buffer.h"
 #include "server/connections/front.h"
 #include "shards/cpu_contention.h"
+#include "shards/direct_port.h"
 #include "shards/shards.h"
 #include "shards/split/split.h"
 #include "store/slots/records.h"
@@ -131,6 +132,7 @@ struct shard_server {
     struct shard_searches *searches;               /* the state of those hooks */
 
     struct split split;
+    struct direct_port direct_port;
     struct cpu_contention cpu_contention;
     struct user_copy copy;
     struct caller changes_caller;

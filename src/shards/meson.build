@@ -2,6 +2,7 @@ shards_sources = files(
     'admission.c',
     'changes.c',
     'cpu_contention.c',
+    'direct_port.c',
     'directory.c',
     'link.c',
     'links.c',

@@ -202,6 +202,7 @@ static void check_all(const struct kvapp_node *node, struct health *health)
 bool shard_health_check(const struct kvapp_node *node, struct health *health)
 {
     const struct shards *shards = node->front->shards;
+    direct_port_check_health(node->front, health);
     /* A witness has no state, so it never learns whether its shard was assembled. */
     if (!shards->is_sharded || node->config.is_witness) {
         return true;

@@ -87,6 +87,7 @@ void shards_refresh(struct shards *shards)
             pin_rules_differ_in_placement(&shards->pins.rules, &map->shard.pins.rules);
         pins_copy(&shards->pins, &map->shard.pins);
     }
+    direct_port_step(front_of(server->host.node));
     shards->lacks_users = shards->is_sharded && user_copy_is_due(server);
 }
 

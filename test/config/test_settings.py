@@ -20,6 +20,7 @@ SETTINGS = {
     "changes-stream-length": ("50", "50"), "search-default-dialect": ("2", "2"),
     "search-timeout": ("900", "900"), "redis-compatibility": ("7.0", "7.0"),
     "json-empty-documents": ("keep", "keep"), "check-slots": ("count", "count"),
+    "direct-port-offset": ("3000", "3000"),
 }
 REDIS_CONF = """# Redis configuration file
 bind 0.0.0.0 -::1

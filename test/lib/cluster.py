@@ -6,8 +6,9 @@ at by the end-to-end tests, the demo and the benchmark.
     Cluster       members, how to find their leader, how to wait until they agree
     Server        one server, or a machine's supervisor with its children, and their log file
 
-Ports: a raft port P in PORT_FIRST ... PORT_FIRST + 999 with the client port P + 1000 and the HTTP
-port P + 2000. A file lock for each raft port keeps tests that run at the same time apart.
+Ports: a raft port P in PORT_FIRST ... PORT_FIRST + 999 with the client port P + 1000, the HTTP
+port P + 2000 and the direct port P + 4000. A file lock for each raft port keeps tests that run at
+the same time apart.
 """
 
 import contextlib
@@ -35,6 +36,8 @@ PORT_FIRST = int(os.environ.get("KVAPP_TEST_PORT", "25000"))
 PORT_COUNT = 1000
 CLIENT_OFFSET = 1000
 HTTP_OFFSET = 2000
+DIRECT_OFFSET = 4000
+OFFSETS = (0, CLIENT_OFFSET, HTTP_OFFSET, DIRECT_OFFSET)
 # The recorded data directories of test/compat name these ports, so no other test may get them.
 RECORDED_PORTS = range(27300, 27330)
 HOST = "127.0.0.1"
@@ -128,7 +131,7 @@ class Ports:
 
     def take(self):
         for port in random.Random().sample(range(PORT_FIRST, PORT_FIRST + PORT_COUNT), PORT_COUNT):
-            if any(port + offset in RECORDED_PORTS for offset in (0, CLIENT_OFFSET, HTTP_OFFSET)):
+            if any(port + offset in RECORDED_PORTS for offset in OFFSETS):
                 continue
             lock = os.open(os.path.join(self.folder, str(port)), os.O_CREAT | os.O_RDWR, 0o600)
             try:
@@ -137,7 +140,7 @@ class Ports:
                 os.close(lock)
                 continue
             self.locks.append(lock)
-            if all(self.is_free(port + offset) for offset in (0, CLIENT_OFFSET, HTTP_OFFSET)):
+            if all(self.is_free(port + offset) for offset in OFFSETS):
                 return port
         raise RuntimeError("no free port from %d on" % PORT_FIRST)
 
@@ -157,6 +160,7 @@ class Server:
         self.address = "%s:%d" % (host, port)
         self.client_address = "%s:%d" % (host, port + CLIENT_OFFSET)
         self.http_address = "%s:%d" % (host, port + HTTP_OFFSET)
+        self.direct_address = "%s:%d" % (host, port + DIRECT_OFFSET)  # only with shards
         self.data = os.path.join(folder, "data%d" % number)
         self.log_path = os.path.join(folder, "server%d.log" % number)
         self.arguments = arguments

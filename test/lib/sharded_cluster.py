@@ -3,12 +3,14 @@
 import binascii
 import itertools
 import json
+import socket
 import subprocess
+import time
 from collections.abc import Iterator, Sequence
 from typing import Any
 
 import resp
-from cluster import Cluster, Environment, Server
+from cluster import CLIENT_OFFSET, DIRECT_OFFSET, Cluster, Environment, Server
 from tap import expect, wait_until
 
 SLOTS = 16384
@@ -18,6 +20,11 @@ def slot_of(key: str | bytes) -> int:
     data = key.encode() if isinstance(key, str) else key
     tag, closed, _ = data.partition(b"{")[2].partition(b"}")
     return binascii.crc_hqx(tag if tag and closed else data, 0) % SLOTS
+
+
+def listens_directly(server: Server) -> bool:
+    with socket.socket() as probe:
+        return probe.connect_ex((server.host, server.port + DIRECT_OFFSET)) == 0
 
 
 class Shards:
@@ -31,6 +38,7 @@ class Shards:
         self.login: list[str] = []  # options of `kvapp client`
         self.clusters = [self.new_cluster(number) for number in range(count) or [None]]
         self.owners: list[int] = []  # of each slot, after a split
+        self.has_direct_port = False
 
     def new_cluster(self, number: int | None) -> Cluster:
         """Returns the servers of a shard, which are not started."""
@@ -49,7 +57,26 @@ class Shards:
             self.clusters[0].wait_settled()  # A split needs the feature level.
         if assemble and len(self.clusters) > 1:
             self.succeed("shard", "assemble")
+            self.has_direct_port = listens_directly(self.await_leader(0))
         return self
+
+    def open_direct_port(self) -> Shards:
+        """For connections that begin before the first split, and expect redirections after it."""
+        self.succeed("config", "set", "direct-port-offset", str(DIRECT_OFFSET - CLIENT_OFFSET))
+        self.has_direct_port = True
+        members = [server for server in self.servers if not server.is_witness]
+        wait_until(lambda: all(map(listens_directly, members)), 10, "the direct ports are open")
+        return self
+
+    def address_of(self, server: Server) -> str:
+        """Returns the address at which a server serves only its own shard. That is its client port
+        as long as it has no direct port, which it opens when it has loaded the settings."""
+        deadline = time.monotonic() + 2 * self.has_direct_port
+        while not listens_directly(server):
+            if time.monotonic() > deadline:
+                return str(server.client_address)
+            time.sleep(0.02)
+        return str(server.direct_address)
 
     def await_leader(self, number: int) -> Server:
         cluster = self.clusters[number]
@@ -100,7 +127,7 @@ class Shards:
 
     def connect(self, number: int) -> resp.Connection:
         """Connects to the leader of a shard."""
-        return resp.Connection(self.await_leader(number).client_address)
+        return resp.Connection(self.address_of(self.await_leader(number)))
 
     def ask(self, number: int, *words: Any) -> Any:
         with self.connect(number) as connection:
@@ -149,6 +176,7 @@ class Shards:
                             timeout=timeout)
         expect(done.returncode == 0, "the split failed", done.stdout, done.stderr)
         self.clusters.append(child)
+        self.has_direct_port = listens_directly(self.await_leader(0))
         listed = json.loads(self.run("--json", "shard", "list").stdout)["shards"]
         expect(len(listed) == len(self.clusters), "the new shard is missing", listed)
         self.owners = [0] * SLOTS

@@ -152,7 +152,9 @@ class Load:
 
     def __init__(self, shards: Shards, pause_s: float = 0.005) -> None:
         self.shards, self.pause_s = shards, pause_s
-        self.seeds = [server.client_address for server in shards.servers if not server.is_witness]
+        if len(shards.clusters) == 1:
+            shards.open_direct_port()
+        self.seeds = [server.direct_address for server in shards.servers if not server.is_witness]
         self.stopping = threading.Event()
         self.errors: list[str] = []
         self.latencies: list[float] = []

@@ -61,7 +61,8 @@ def a_restored_copy_has_all_keys_and_leaves_the_original_alone(env: Environment)
         for number in range(2):
             expect_equal(sorted(one.ask(number, "ACL", "USERS")), sorted([b"default", own]))
         moved = one.ask(0, "GET", one.key_of(1))
-        expect(one.clusters[1].client_addresses[0].encode() in moved, "another cluster", moved)
+        expect(one.clusters[1].servers[0].direct_address.encode() in moved, "another cluster",
+               moved)
 
 
 @case(timeout=180)

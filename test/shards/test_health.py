@@ -164,7 +164,7 @@ def a_shard_stays_reachable_while_a_lost_member_and_its_successor_share_an_addre
     lost.start()
 
     def lists_both() -> bool:
-        return bool(shards.ask(0, "CLUSTER", "NODES").count(lost.client_address.encode()) == 2)
+        return bool(shards.ask(0, "CLUSTER", "NODES").count(lost.direct_address.encode()) == 2)
 
     def output(*words: str) -> bytes:
         return bytes(env.run("client", "--cluster", first.address, *words).stdout)

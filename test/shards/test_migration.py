@@ -53,7 +53,7 @@ def fill(primaries: Sequence[Redis], prefix: str) -> None:
 def expect_same(primaries: Sequence[Redis], shards: Shards) -> None:
     for number, primary in enumerate(primaries):
         wait_committed(primary, shards.clusters[number])
-        expect_equal(contents(shards.await_leader(number).client_address, 1),
+        expect_equal(contents(shards.await_leader(number).direct_address, 1),
                      contents(primary.address, 1), f"the keys of shard {number}")
 
 

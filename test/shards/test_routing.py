@@ -34,7 +34,7 @@ def a_foreign_key_is_redirected_to_its_shard_without_an_effect(env: Environment)
     shards = Shards(env).start()
     for owner in range(3):
         key = shards.key_of(owner)
-        address = shards.clusters[owner].servers[0].client_address
+        address = shards.clusters[owner].servers[0].direct_address
         for other in {0, 1, 2} - {owner}:
             expect_equal(shards.ask(other, "SET", key, "wrong"),
                          f"MOVED {slot_of(key)} {address}".encode())
@@ -229,18 +229,18 @@ def a_published_message_reaches_every_shard_once(env: Environment) -> None:
 @case()
 def clients_are_sent_to_the_new_leader_and_an_outage_stays_in_its_shard(env: Environment) -> None:
     shards = Shards(env, 2, 3, witness=True).start()
-    asked = shards.clusters[1].wait_leader().client_address
+    asked = shards.clusters[1].wait_leader().direct_address
     old = shards.clusters[0].wait_leader()
-    wait_until(lambda: primaries(asked) == [old.client_address, asked], 5, "the leaders are known")
+    wait_until(lambda: primaries(asked) == [old.direct_address, asked], 5, "the leaders are known")
     expect_equal(resp.ask(asked, "CLUSTER", "NODES").count(b"\n"), 4, "the listed servers")
     old.kill()
     new = shards.clusters[0].wait_leader()
-    wait_until(lambda: primaries(asked)[0] == new.client_address, 2, "the new leader is known")
-    expect_error(resp.ask(asked, "GET", shards.key_of(0)), b"MOVED", new.client_address.encode())
+    wait_until(lambda: primaries(asked)[0] == new.direct_address, 2, "the new leader is known")
+    expect_error(resp.ask(asked, "GET", shards.key_of(0)), b"MOVED", new.direct_address.encode())
     new.kill()
     shards.clusters[1].stop()
     shards.clusters[1].start()
-    asked = shards.clusters[1].wait_leader().client_address
+    asked = shards.address_of(shards.clusters[1].wait_leader())
     expect_equal(len(primaries(asked)), 2)
     expect(b"cluster_state:ok" in resp.ask(asked, "CLUSTER", "INFO"), "the cluster counts as down")
     expect_equal(resp.ask(asked, "SET", shards.key_of(1), "v"), b"OK")
@@ -253,9 +253,9 @@ def a_new_member_becomes_known_to_the_other_shards(env: Environment) -> None:
     joiner = env.joiner(shards.clusters[1], 2, "--shard", "1")
     joiner.start()
     shards.succeed("--shard", "1", "member", "add", f"2={joiner.address}")
-    wait_until(lambda: re.search(joiner.client_address.encode() + rb"@\d+ slave ",
+    wait_until(lambda: re.search(joiner.direct_address.encode() + rb"@\d+ slave ",
                                  shards.ask(0, "CLUSTER", "NODES")), 10, "shard 0 lists it")
-    expect_error(resp.ask(joiner.client_address, "GET", shards.key_of(0)), b"MOVED")
+    expect_error(resp.ask(shards.address_of(joiner), "GET", shards.key_of(0)), b"MOVED")
 
 
 @case()

@@ -25,7 +25,7 @@ MOVED = [key for key in KEYS if slot_of(key) >= SLOTS // 2]
 
 
 def expect_moved(reply: Any, key: str, owner: Server) -> None:
-    expect_equal(reply, f"MOVED {slot_of(key)} {owner.client_address}".encode())
+    expect_equal(reply, f"MOVED {slot_of(key)} {owner.direct_address}".encode())
 
 
 def names(reply: list[bytes]) -> list[str]:
@@ -67,7 +67,7 @@ def no_request_fails_and_no_server_warns(env: Environment) -> None:
 
 @case(timeout=60)
 def the_new_shard_and_its_parent_can_split_again(env: Environment) -> None:
-    shards = Shards(env, 0).start()
+    shards = Shards(env, 0).start().open_direct_port()
     fill(shards, KEYS)
     load = Load(shards)
     for parent in 0, 1, 0:
@@ -83,7 +83,7 @@ def the_new_shard_and_its_parent_can_split_again(env: Environment) -> None:
 
 @case()
 def other_databases_and_etcd_stay_in_shard_0(env: Environment) -> None:
-    shards = Shards(env, 0).start()
+    shards = Shards(env, 0).start().open_direct_port()
     first = shards.servers[0]
     with shards.connect(0) as connection:
         for database in range(16):
@@ -109,7 +109,7 @@ def other_databases_and_etcd_stay_in_shard_0(env: Environment) -> None:
 
 @case()
 def the_new_shard_has_the_users_settings_and_functions(env: Environment) -> None:
-    shards = Shards(env, 0).start()
+    shards = Shards(env, 0).start().open_direct_port()
     library = "#!lua name=lib\nredis.register_function('own', function(keys) return keys[1] end)"
     with shards.connect(0) as connection:
         expect_equal(connection.pipeline([
@@ -128,7 +128,7 @@ def the_new_shard_has_the_users_settings_and_functions(env: Environment) -> None
 
 @case()
 def blocked_clients_and_subscribers_of_moved_slots_are_redirected(env: Environment) -> None:
-    shards = Shards(env, 0).start()
+    shards = Shards(env, 0).start().open_direct_port()
     popper, reader, stayer, subscriber, watcher = (shards.connect(0) for _ in range(5))
     popper.send(resp.encode("BLPOP", MOVED[0], 0))
     reader.send(resp.encode("XREAD", "BLOCK", 0, "STREAMS", MOVED[1], "$"))
@@ -150,9 +150,9 @@ def blocked_clients_and_subscribers_of_moved_slots_are_redirected(env: Environme
 
 @case()
 def a_client_side_cache_is_flushed(env: Environment) -> None:
-    shards = Shards(env, 0).start()
+    shards = Shards(env, 0).start().open_direct_port()
     fill(shards, KEYS)
-    with resp.Connection(shards.servers[0].client_address, protocol=3) as connection:
+    with resp.Connection(shards.servers[0].direct_address, protocol=3) as connection:
         connection.pipeline([("CLIENT", "TRACKING", "ON"), ("GET", MOVED[0])])
         shards.split(0)
         expect_equal(connection.receive(), [b"invalidate", None])
@@ -163,7 +163,7 @@ def a_client_side_cache_is_flushed(env: Environment) -> None:
 
 @case()
 def the_sweep_causes_no_events(env: Environment) -> None:
-    shards = Shards(env, 0).start()
+    shards = Shards(env, 0).start().open_direct_port()
     stream = "__shard__:changes"
     shards.ask(0, "CONFIG", "SET", "changes-stream", stream, "notify-keyspace-events", "EA")
     fill(shards, KEYS)
@@ -183,7 +183,7 @@ def the_sweep_causes_no_events(env: Environment) -> None:
 
 @case(timeout=60)
 def listings_hide_moved_keys_before_the_sweep(env: Environment) -> None:
-    shards = Shards(env, 0).start()
+    shards = Shards(env, 0).start().open_direct_port()
     fill(shards, [*KEYS, *(f"more{index}" for index in range(30000))])
     with shards.connect(0) as connection:
         # The redirection of BLPOP releases the other requests, long before the sweep ends.
@@ -200,7 +200,7 @@ def listings_hide_moved_keys_before_the_sweep(env: Environment) -> None:
 
 @case(timeout=60)
 def scripts_run_during_the_sweep(env: Environment) -> None:
-    shards = Shards(env, 0).start()
+    shards = Shards(env, 0).start().open_direct_port()
     keys = [f"more{index}" for index in range(60000)]
     fill(shards, keys)
     script = "redis.call('SET', KEYS[1], 'v') return redis.call('DBSIZE')"
@@ -217,10 +217,10 @@ def scripts_run_during_the_sweep(env: Environment) -> None:
 
 @case(timeout=60)
 def a_follower_that_missed_the_split_redirects_its_blocked_clients(env: Environment) -> None:
-    shards = Shards(env, 0, size=3).start()
+    shards = Shards(env, 0, size=3).start().open_direct_port()
     leader = shards.await_leader(0)
     follower = next(server for server in shards.servers[1:] if server is not leader)
-    with resp.Connection(follower.client_address) as popper:
+    with resp.Connection(follower.direct_address) as popper:
         popper.pipeline([("PING",)])
         popper.send(resp.encode("BLPOP", MOVED[0], 0))
         with resp.Connection(follower.client_address) as observer:
@@ -237,7 +237,7 @@ def a_follower_that_missed_the_split_redirects_its_blocked_clients(env: Environm
 
 @case(timeout=60)
 def a_follower_that_missed_the_split_does_not_deny_the_shards(env: Environment) -> None:
-    shards = Shards(env, 0, size=3).start()
+    shards = Shards(env, 0, size=3).start().open_direct_port()
     leader = shards.await_leader(0)
     follower = next(server for server in shards.servers if server is not leader)
     write = native.command(native.PUT, KEPT[0].encode(), b"value")
@@ -264,7 +264,7 @@ def a_follower_that_missed_the_split_does_not_deny_the_shards(env: Environment) 
 
 @case(timeout=90)
 def a_server_joins_a_shard_whose_first_split_was_cancelled(env: Environment) -> None:
-    shards = Shards(env, 0).start()
+    shards = Shards(env, 0).start().open_direct_port()
     first = shards.new_servers(0, size=2)
     shards.begin_split(0, first)
     first.servers[0].start()
@@ -289,7 +289,7 @@ def a_server_joins_a_shard_whose_first_split_was_cancelled(env: Environment) -> 
 
 @case()
 def moved_keys_expire_on_time(env: Environment) -> None:
-    shards = Shards(env, 0).start()
+    shards = Shards(env, 0).start().open_direct_port()
     deadline_ms = int(time.time() * 1000) + 3600 * 1000
     fill(shards, KEYS[:200], "v", ["PXAT", deadline_ms])
     fill(shards, KEYS[200:], "v", ["PX", 3000])
@@ -303,7 +303,7 @@ def moved_keys_expire_on_time(env: Environment) -> None:
 @case(timeout=60)
 def both_sides_of_a_cache_evict(env: Environment) -> None:
     env.binary = release_of(env)
-    shards = Shards(env, 0).start()
+    shards = Shards(env, 0).start().open_direct_port()
     shards.ask(0, "CONFIG", "SET", "maxmemory", "48mb", "maxmemory-policy", "allkeys-lru")
     value = os.urandom(10000)
     expect_equal(len(fill(shards, (f"old{index}" for index in range(4000)), value)), 4000)
@@ -323,7 +323,7 @@ def both_sides_of_a_cache_evict(env: Environment) -> None:
 @case(timeout=60)
 def a_full_shard_splits_and_then_accepts_writes(env: Environment) -> None:
     env.binary = release_of(env)
-    shards = Shards(env, 0).start()
+    shards = Shards(env, 0).start().open_direct_port()
     shards.ask(0, "CONFIG", "SET", "maxmemory", "48mb")
     value = os.urandom(4000)
     keys = fill_to_limit(shards, value)
@@ -355,7 +355,7 @@ def new_servers_that_run_before_the_split_start_from_a_snapshot(env: Environment
 
 @case(timeout=90)
 def large_values_reach_their_owner_during_a_split(env: Environment) -> None:
-    shards = Shards(env, 0).start()
+    shards = Shards(env, 0).start().open_direct_port()
     size = 3 << 20
     with subprocess.Popen([env.binary, "client", "--cluster", shards.text], stdin=subprocess.PIPE,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as shell:

@@ -37,7 +37,7 @@ def a_file_is_imported_into_the_shards_and_exported_as_one(env: Environment) -> 
     one_address = ("--cluster", shards.clusters[1].text)
     output = tool(env, 0, "import", *one_address, dump)
     expect("101 keys" in output and "1 function libraries" in output, "the report", output)
-    parts = [contents(server.client_address, 16 if number == 0 else 1)
+    parts = [contents(server.direct_address, 16 if number == 0 else 1)
              for number, server in enumerate(shards.servers)]
     for number, part in enumerate(parts):
         expect_equal(part, {(database, key): value for (database, key), value in wanted.items()

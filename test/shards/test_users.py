@@ -183,11 +183,12 @@ def a_replaced_shard_stops_serving(env: Environment) -> None:
     old, key = shards.clusters[1], shards.key_of(1)
     shards.clusters[1] = shards.new_cluster(1).start()
     expect(shards.run("shard", "assemble").returncode != 0, "a running shard was replaced")
-    expect_equal(resp.ask(old.client_addresses[0], "SET", key, "old"), b"OK")
+    expect_equal(resp.ask(old.servers[0].direct_address, "SET", key, "old"), b"OK")
     shards.succeed("shard", "assemble", "--force")
-    wait_until(lambda: b"has replaced" in resp.ask(old.client_addresses[0], "GET", key), 5,
+    wait_until(lambda: b"has replaced" in resp.ask(old.servers[0].direct_address, "GET", key), 5,
                "the old servers refuse their keys")
-    expect(shards.clusters[1].client_addresses[0].encode() in shards.ask(0, "GET", key), "MOVED")
+    expect(shards.clusters[1].servers[0].direct_address.encode() in shards.ask(0, "GET", key),
+           "MOVED")
     shards.clusters[1] = old
     expect(b"has replaced" in shards.run("shard", "assemble").stderr, "the old one came back")
 

@@ -140,7 +140,7 @@ class Client(Redis):
         self.close()
         for machine in self.site.machines:
             for server in [*machine.members.values(), *machine.former_members]:
-                if server.has_data and server.client_address == address:
+                if server.has_data and server.direct_address == address:
                     self.member = server
                     return
         self.site.timeline.violate(6, f"MOVED names {address}, which is not a data member")

@@ -204,7 +204,9 @@ class Deployment:
         self.terminal.run("client", "acl", "setuser", name, *rules)
 
     def connect(self, member: Member, user: str = "app") -> resp.Connection:
-        connection = resp.Connection(member.client_address, TIMEOUT_S, tls=self.tls)
+        """With shards, the connection serves only the member's own shard."""
+        address = member.direct_address if self.slots else member.client_address
+        connection = resp.Connection(address, TIMEOUT_S, tls=self.tls)
         with contextlib.ExitStack() as on_failure:
             on_failure.enter_context(connection)
             reply = connection.ask("AUTH", user, self.passwords[user])

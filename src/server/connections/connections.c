@@ -493,7 +493,8 @@ void front_flush(struct front *front)
 
 /* ---- all connections ---- */
 
-static void admit(struct port *port, struct io_stream *stream, int64_t error, bool is_at_etcd_port)
+static void admit(struct port *port, const struct io_accept *accept, struct io_stream *stream,
+                  int64_t error)
 {
     struct front *front = port->front;
     if (stream == NULL) {
@@ -514,7 +515,8 @@ static void admit(struct port *port, struct io_stream *stream, int64_t error, bo
     connection->front = front;
     connection->port = port;
     connection->stream = stream;
-    connection->is_at_etcd_port = is_at_etcd_port;
+    connection->is_at_etcd_port = accept == &port->etcd_accept;
+    connection->is_direct = connection->is_at_direct_port = accept == &port->direct_accept;
     connection->is_remote = !address_is_loopback(connection_peer(connection).text);
     connection->receive.on_done = on_received;
     connection->close.on_done = on_closed;
@@ -549,12 +551,17 @@ static void admit(struct port *port, struct io_stream *stream, int64_t error, bo
 
 static void on_accepted(struct io_accept *accept, struct io_stream *stream, int64_t error)
 {
-    admit(CONTAINER_OF(accept, struct port, accept), stream, error, false);
+    admit(CONTAINER_OF(accept, struct port, accept), accept, stream, error);
 }
 
 static void on_accepted_for_etcd(struct io_accept *accept, struct io_stream *stream, int64_t error)
 {
-    admit(CONTAINER_OF(accept, struct port, etcd_accept), stream, error, true);
+    admit(CONTAINER_OF(accept, struct port, etcd_accept), accept, stream, error);
+}
+
+static void on_accepted_directly(struct io_accept *accept, struct io_stream *stream, int64_t error)
+{
+    admit(CONTAINER_OF(accept, struct port, direct_accept), accept, stream, error);
 }
 
 struct port *port_new(struct front *front)
@@ -565,6 +572,7 @@ struct port *port_new(struct front *front)
     port->count_limit = CLIENTS_MAX;
     port->accept.on_done = on_accepted;
     port->etcd_accept.on_done = on_accepted_for_etcd;
+    port->direct_accept.on_done = on_accepted_directly;
     list_init(&port->connections);
     list_init(&port->spares.open);
     list_init(&port->dirty);

@@ -128,6 +128,7 @@ struct client_connection {
     bool closing;
     bool has_begun; /* The first bytes have arrived, and were decrypted if the client uses TLS. */
     bool is_at_etcd_port;
+    bool is_at_direct_port;
     bool is_direct; /* It addresses only this shard, as at the direct port: see route_forwards. */
     bool is_remote; /* The client's address is not a loopback address. */
     bool is_tunnel; /* It has come to the HTTP port through the client port: console/tunnel.c. */

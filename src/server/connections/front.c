@@ -2,6 +2,7 @@
 #include "server/connections/front.h"
 
 #include "base/memory.h"
+#include "io/address.h"
 #include "io/process.h"
 #include "server/connections/activity.h"
 
@@ -97,6 +98,7 @@ static size_t socket_size(const struct front *front)
 int front_listen(struct kvapp_node *node, const struct io_addresses *addresses)
 {
     struct front *front = front_of(node);
+    front->clients->addresses = *addresses;
     front->clients->accept.uses_threads = true;
     front->clients->accept.buffer_size = socket_size(front);
     return io_listen_all(front->io, addresses, &front->clients->accept, &front->clients->listeners);
@@ -109,6 +111,23 @@ int front_listen_for_etcd(struct kvapp_node *node, const struct io_addresses *ad
     front->clients->etcd_accept.buffer_size = socket_size(front);
     return io_listen_all(front->io, addresses, &front->clients->etcd_accept,
                          &front->clients->etcd_listeners);
+}
+
+int front_listen_directly(struct front *front, uint16_t number)
+{
+    struct port *port = front->clients;
+    io_listeners_close(front->io, &port->direct_listeners);
+    const bool is_closing = port->listeners.count == 0;
+    if (number == 0 || is_closing) {
+        return 0;
+    }
+    struct io_addresses addresses = port->addresses;
+    for (size_t i = 0; i < addresses.count; i++) {
+        address_set_port(&addresses.at[i], number);
+    }
+    port->direct_accept.uses_threads = true;
+    port->direct_accept.buffer_size = port->accept.buffer_size;
+    return io_listen_all(front->io, &addresses, &port->direct_accept, &port->direct_listeners);
 }
 
 bool port_make_room(struct port *port)
@@ -148,6 +167,7 @@ void front_close(struct front *front)
 {
     io_listeners_close(front->io, &front->clients->listeners);
     io_listeners_close(front->io, &front->clients->etcd_listeners);
+    io_listeners_close(front->io, &front->clients->direct_listeners);
     close_all(front->clients);
     front_close_http(front);
     activity_free(front->activity); /* It has a timer. */

@@ -59,6 +59,10 @@ struct port {
     struct io_listeners etcd_listeners;
     struct io_accept etcd_accept;
     const struct protocol *gateway;
+    /* The direct port is a third one, at the same addresses as `listeners`. */
+    struct io_addresses addresses;
+    struct io_listeners direct_listeners;
+    struct io_accept direct_accept;
 };
 
 struct front {
@@ -161,6 +165,9 @@ void front_free(struct front *front);
 
 int front_listen(struct kvapp_node *node, const struct io_addresses *addresses);
 int front_listen_for_etcd(struct kvapp_node *node, const struct io_addresses *addresses);
+/* Closes the direct port, and opens it with this number unless that is 0. Its connections stay.
+ * Returns 0 or a negative errno. */
+int front_listen_directly(struct front *front, uint16_t number);
 /* Starts reading from the connections that were accepted during startup. */
 void front_start(struct front *front);
 /* Sends what the turn has produced. */

@@ -3,6 +3,7 @@
 #include "redis/execute.h"
 #include "redis/members.h"
 #include "server/connections/front.h"
+#include "shards/direct_port.h"
 #include "shards/shards.h"
 #include "store/encoding/shard_directory.h"
 
@@ -17,6 +18,7 @@
 
 struct topology_node {
     struct member_address address;
+    unsigned peer_port;
     char id[MEMBER_ID_SIZE];
     bool is_self;
     bool is_reachable;
@@ -24,7 +26,6 @@ struct topology_node {
 
 struct topology_shard {
     char id[MEMBER_ID_SIZE];
-    uint32_t client_port_offset;
     uint64_t epoch;
     uint64_t commit_index;
     /* The index of the master in `nodes`; `count`: there is none. With shards there always is one,
@@ -54,7 +55,6 @@ static void describe_only_shard(const struct front *front, struct topology_shard
 {
     const struct group_view view = view_of(front->node);
     struct member_address members[MEMBERS_MAX];
-    shard->client_port_offset = front->config->client_port_offset;
     shard->epoch = view.term;
     shard->commit_index = view.commit_index;
     shard->primary = shard->count = members_list(front, 0, members);
@@ -63,6 +63,7 @@ static void describe_only_shard(const struct front *front, struct topology_shard
         const uint64_t id = members[i].id;
         struct topology_node *node = &shard->nodes[i];
         node->address = members[i];
+        node->peer_port = members[i].port - front->config->client_port_offset;
         members_format_id(view.cluster_id, id, node->id);
         node->is_self = id == front->config->id;
         node->is_reachable = view_of_member(front->node, id).is_reachable;
@@ -74,7 +75,6 @@ static void describe_row(const struct front *front, unsigned number, struct topo
 {
     const struct shard_row *row = &front->shards->directory->rows[number];
     const struct shard_view view = shards_view(front->shards, number);
-    shard->client_port_offset = row->client_port_offset;
     /* GLIDE notices a split by a higher epoch. */
     shard->epoch = view.status.term + front->shards->directory->count;
     /* A child has its parent's cluster id. */
@@ -89,7 +89,9 @@ static void describe_row(const struct front *front, unsigned number, struct topo
         }
         shard->primary = member == view.primary ? shard->count : shard->primary;
         struct topology_node *node = &shard->nodes[shard->count++];
-        CHECK(members_split_address(member->address, row->client_port_offset, &node->address));
+        CHECK(members_split_address(member->address, 0, &node->address));
+        node->peer_port = node->address.port;
+        node->address = direct_port_address(front, number, member);
         members_format_id(name, member->id, node->id);
         node->is_self = number == front->shards->number && member->id == front->config->id;
         node->is_reachable = view.is_linked && shard_status_reaches(&view.status, member->id);
@@ -172,9 +174,8 @@ static void put_node_line(const struct front *front, unsigned number,
     const struct topology_node *node = &shard->nodes[index];
     const bool leads = index == shard->primary;
     buf_print(out, "%s %s:%u@%u %s%s%s %s 0 0 %" PRIu64 " %s", node->id, node->address.host,
-              node->address.port, node->address.port - shard->client_port_offset,
-              node->is_self ? "myself," : "", leads ? "master" : "slave",
-              leads || node->is_reachable ? "" : ",fail",
+              node->address.port, node->peer_port, node->is_self ? "myself," : "",
+              leads ? "master" : "slave", leads || node->is_reachable ? "" : ",fail",
               leads || !has_primary(shard) ? "-" : shard->nodes[shard->primary].id, shard->epoch,
               node->is_reachable ? "connected" : "disconnected");
     for (struct slot_range range = {0}; leads && topology_next_range(front, &range);) {

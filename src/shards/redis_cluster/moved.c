@@ -1,17 +1,15 @@
 #include "shards/redis_cluster/moved.h"
 
 #include "redis/execute.h"
-#include "redis/members.h"
+#include "shards/direct_port.h"
 #include "shards/shards.h"
 #include "wire/peer_frames/script_request.h"
 
 void moved_put_error(const struct front *front, unsigned slot, const struct resp_writer *writer)
 {
-    const struct shard_directory *directory = front->shards->directory;
-    const unsigned shard = directory->owners[slot];
-    struct member_address primary;
-    CHECK(members_split_address(shards_view(front->shards, shard).primary->address,
-                                directory->rows[shard].client_port_offset, &primary));
+    const unsigned shard = front->shards->directory->owners[slot];
+    const struct member_address primary =
+        direct_port_address(front, shard, shards_view(front->shards, shard).primary);
     /* Clients split the address at its last colon, and do not remove brackets. */
     (void)WITH_ERROR(0, writer, "MOVED %u %s:%u", slot, primary.host, primary.port);
 }

@@ -178,6 +178,7 @@ static struct send_buffer *link_to(struct front *front, unsigned shard, uint64_t
 static void reset(struct client_connection *connection)
 {
     redis_of(connection)->may_span_slots = false;
+    connection->is_direct = connection->is_at_direct_port;
 }
 
 static void init(struct front *front)
@@ -203,6 +204,7 @@ const struct redis_hooks shards_hooks = {
 static void cmd_spanslots(const struct handler_call *call)
 {
     call->redis->may_span_slots = true;
+    call->connection->is_direct = true;
     resp_status(call->writer, "OK");
 }
 
@@ -213,7 +215,7 @@ static const struct command_row rows[] = {
      .group = "connection",
      .since = "0.8",
      .complexity = "O(1)",
-     .summary = "Lets this connection's requests use several hash slots of one shard",
+     .summary = "Limits this connection to the server's shard, and lets requests span its slots",
      .redis = HANDLER(.execute = cmd_spanslots)},
 };
 

@@ -139,7 +139,7 @@ static void forget_address(struct cluster_client *client, unsigned shard)
         group = run->current[(run->down + 1) % run->count];
     }
     text_copy(client->addresses[shard], sizeof client->addresses[shard],
-              slice_of_string(group_draw_data_member(group)->client_address));
+              slice_of_string(group_draw_data_member(group)->direct_address));
 }
 
 static void on_next(struct tcp_link *link)
@@ -195,14 +195,17 @@ static bool is_unknown(const struct redis_reply *reply)
 
 /* Takes an address that a server has given for a slot. Returns false unless it is the owner's, or
  * that of an earlier owner, which will redirect the client. */
+/* A cluster with one shard names client ports. These clients stay at the direct port, where they
+ * are redirected after a split. */
 static bool learn_address(struct cluster_client *client, unsigned slot, struct slice address)
 {
     struct sharded *run = client->run;
-    const struct group *group = group_at(run, address);
-    if (group == NULL || !splits_has_owned(run, group->shard, slot)) {
+    const struct shard_node *server = data_member_at(run, address);
+    if (server == NULL || !splits_has_owned(run, server->group->shard, slot)) {
         return false;
     }
-    text_copy(client->addresses[run->owners[slot]], sizeof client->addresses[0], address);
+    text_copy(client->addresses[run->owners[slot]], sizeof client->addresses[0],
+              slice_of_string(server->direct_address));
     return true;
 }
 

@@ -28,6 +28,7 @@ struct shard_node {
     unsigned id;
     bool is_destroyed; /* It never starts again. */
     char client_address[24];
+    char direct_address[24];
     uint64_t keys_digest;  /* of the state that was checked last */
     uint64_t other_digest; /* the same for the users, the settings and the shard's records */
 };
@@ -140,7 +141,9 @@ void group_wipe(struct group *group);
 struct shard_node *group_draw_data_member(struct group *group);
 /* Returns the group as a row of the directory. Without a leader, its cluster id is 0. */
 struct shard_row group_describe(const struct group *group, uint32_t client_port_offset);
-/* Returns the group with a data member at this client address, or NULL. */
+/* Return the data member whose client port or direct port has this address, or its group; or NULL.
+ */
+const struct shard_node *data_member_at(const struct sharded *run, struct slice address);
 struct group *group_at(struct sharded *run, struct slice address);
 /* Writes the current members of all shards, as --cluster takes them. */
 void groups_list(const struct sharded *run, char text[SIMULATED_SHARDS_MAX * LIST_SIZE]);

@@ -79,7 +79,7 @@ static void on_next(struct tcp_link *link)
     if (link->state != LINK_OPEN) {
         struct group *group = run->current[sharded_draw(run, 0, run->count - 1)];
         text_copy(link->moved, sizeof link->moved,
-                  slice_of_string(group_draw_data_member(group)->client_address));
+                  slice_of_string(group_draw_data_member(group)->direct_address));
     } else if (sharded_chance(run, 10)) {
         tcp_link_close(link); /* on_lost continues. */
         return;

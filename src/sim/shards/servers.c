@@ -7,6 +7,7 @@
 
 enum {
     CLIENT_PORT = 8000,
+    DIRECT_PORT = CLIENT_PORT + 500, /* as the option in shard_node_start says */
     FIRST_START_US = 200 * 1000,
     SEGMENT_SIZE = 512 * 1024,
     CACHE_SIZE = 1024 * 1024,
@@ -28,6 +29,10 @@ void shard_node_start(struct shard_node *server)
     options.has_shard = !group->lacks_option;
     options.redis_mode = group->lacks_option ? KVAPP_REDIS_CLUSTER : options.redis_mode;
     options.shard = group->shard;
+    /* As an option, it also opens the port before a first split. */
+    static const struct kvapp_setting direct_port = {.name = "direct-port-offset", .value = "500"};
+    options.cluster_settings = &direct_port;
+    options.cluster_setting_count = group->shard == 0;
     options.timing = group->run->timing;
     options.segment_size = SEGMENT_SIZE;
     options.cache_size = CACHE_SIZE;
@@ -84,6 +89,8 @@ static void add_member(struct group *group, bool is_witness)
         .group = group, .id = id, .base = {.is_witness = is_witness, .supervisor.run = supervise}};
     (void)snprintf(host, sizeof host, "10.0.%u.%u", network % GROUPS_MAX, id % 10);
     sim_server_init(&server->base, &run->simulation, host);
+    (void)snprintf(server->direct_address, sizeof server->direct_address, "%s:%d", host,
+                   DIRECT_PORT);
     (void)snprintf(server->client_address, sizeof server->client_address, "%s:%d", host,
                    CLIENT_PORT);
     (void)snprintf(server->base.name, sizeof server->base.name, "server %u.%u", network, id);
@@ -162,18 +169,24 @@ struct shard_row group_describe(const struct group *group, uint32_t client_port_
     return row;
 }
 
-struct group *group_at(struct sharded *run, struct slice address)
+const struct shard_node *data_member_at(const struct sharded *run, struct slice address)
 {
-    for (struct group *group = run->groups; group < run->groups + run->group_count; group++) {
+    for (const struct group *group = run->groups; group < run->groups + run->group_count; group++) {
         for (size_t i = 0; i < group->count; i++) {
             const struct shard_node *server = &group->nodes[i];
-            if (!server->base.is_witness &&
-                slice_equal(address, slice_of_string(server->client_address))) {
-                return group;
+            if (!server->base.is_witness && (slice_equal_string(address, server->client_address) ||
+                                             slice_equal_string(address, server->direct_address))) {
+                return server;
             }
         }
     }
     return NULL;
+}
+
+struct group *group_at(struct sharded *run, struct slice address)
+{
+    const struct shard_node *server = data_member_at(run, address);
+    return server == NULL ? NULL : server->group;
 }
 
 void groups_list(const struct sharded *run, char text[SIMULATED_SHARDS_MAX * LIST_SIZE])

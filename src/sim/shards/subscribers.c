@@ -84,7 +84,7 @@ static void on_next(struct tcp_link *link)
     struct group *group = sharded_of(link->simulation)->current[link->number];
     CONTAINER_OF(link, struct subscriber, link)->connection++;
     text_copy(link->moved, sizeof link->moved,
-              slice_of_string(group_draw_data_member(group)->client_address));
+              slice_of_string(group_draw_data_member(group)->direct_address));
     tcp_link_ask_line(link, TIMEOUT_US, "SUBSCRIBE news");
 }
 

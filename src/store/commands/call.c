@@ -358,8 +358,8 @@ static uint32_t number_level(const struct command *call)
     if (call->last != 0 && call_stores_producer_ids(row, call->number, LEVEL_NEWEST)) {
         return LEVEL_PRODUCER_IDS;
     }
-    if (call->last != 0 && sets_overwrite_events(row, reader_of(call->arguments))) {
-        return LEVEL_OVERWRITE_EVENTS;
+    if (call->last != 0 && sets_newest_settings(row, reader_of(call->arguments))) {
+        return LEVEL_NEWEST_SETTINGS;
     }
     if (call->last != 0 && row_changes_libraries(row)) {
         return LEVEL_SHARED_FUNCTIONS;

@@ -267,7 +267,7 @@ bool translate_call(struct translation *translation)
     };
     const struct translation_context *context = translation->context;
     if (call_stores_producer_ids(translation->row, call.number, context->level) ||
-        sets_overwrite_events(translation->row, reader_of(arguments))) {
+        sets_newest_settings(translation->row, reader_of(arguments))) {
         call.last = 1;
     }
     if (translation->row->elements.first != 0 && context->references.size > 0) {

@@ -56,20 +56,29 @@ static bool has_overwrite_class(struct slice letters)
            (classes & (EVENT_OVERWRITTEN | EVENT_TYPE_CHANGED)) != 0;
 }
 
-/* Returns the classes in the arguments of KV.SHARD USERS. They are the first item of its page:
- * store/slots/shared_items.h. */
-static struct slice shared_classes(struct reader arguments)
+/* Takes the arguments of KV.SHARD. store/slots/shared_items.h describes the page of USERS. */
+static bool shard_sets_newest(struct reader arguments)
 {
-    const bool is_page = slice_is_word(reader_sized(&arguments), "users");
+    const struct slice word = reader_sized(&arguments);
+    if (!slice_is_word(word, "users")) {
+        return slice_is_word(word, "direct");
+    }
     (void)reader_sized(&arguments); /* version */
     (void)reader_sized(&arguments); /* after */
     struct reader page = reader_of(reader_sized(&arguments));
     (void)reader_u8(&page);
-    return is_page && slice_equal(reader_sized(&page), slice_of_string("n")) ? reader_sized(&page)
-                                                                             : slice_of(NULL, 0);
+    bool sets = false;
+    while (!sets && page.left > 0 && !page.failed) {
+        const struct slice name = reader_sized(&page);
+        const struct slice value = reader_sized(&page);
+        sets = slice_has_prefix(name, slice_of_string("s"))
+                   ? setting_item_level(slice_after(name, 1)) > LEVEL_REDIS_8
+                   : slice_equal_string(name, "n") && has_overwrite_class(value);
+    }
+    return sets;
 }
 
-bool sets_overwrite_events(const struct command_row *row, struct reader arguments)
+bool sets_newest_settings(const struct command_row *row, struct reader arguments)
 {
     if ((row->flags & ROW_CHANGES_SETTINGS) == 0) {
         return false;
@@ -78,12 +87,14 @@ bool sets_overwrite_events(const struct command_row *row, struct reader argument
         return has_overwrite_class(reader_sized(&arguments));
     }
     if (strcmp(row->name, "kv.shard") == 0) {
-        return has_overwrite_class(shared_classes(arguments));
+        return shard_sets_newest(arguments);
     }
     bool sets = false;
     while (!sets && arguments.left > 0 && !arguments.failed) {
-        const bool is_notify = slice_is_word(reader_sized(&arguments), setting_notify_name);
-        sets = has_overwrite_class(reader_sized(&arguments)) && is_notify;
+        const struct slice name = reader_sized(&arguments);
+        const struct slice value = reader_sized(&arguments);
+        sets = slice_is_word(name, setting_notify_name) ? has_overwrite_class(value)
+                                                        : setting_level(name) > LEVEL_REDIS_8;
     }
     return sets;
 }
@@ -91,9 +102,10 @@ bool sets_overwrite_events(const struct command_row *row, struct reader argument
 /* An entry with an older call number failed if it named a newer setting, and must fail again. */
 static bool is_too_new(const struct store *store, struct slice name)
 {
-    const uint32_t known = store->is_newest  ? LEVEL_REDIS_8
-                           : store->is_newer ? LEVEL_SEARCH_SETTINGS
-                                             : LEVEL_SETTINGS;
+    const uint32_t known = store->random != 0 ? LEVEL_NEWEST
+                           : store->is_newest ? LEVEL_REDIS_8
+                           : store->is_newer  ? LEVEL_SEARCH_SETTINGS
+                                              : LEVEL_SETTINGS;
     return setting_level(name) > known;
 }
 

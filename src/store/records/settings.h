@@ -29,9 +29,10 @@ const char *cluster_setting_name(size_t id);
 /* Whether these pairs need the third call number of KV.CONFIG or KV.CONFIGURE. */
 bool names_compatibility(struct reader pairs);
 
-/* Whether a call sets one of these classes. It then needs 1 as its `last`, because its row has no
- * room for a fourth number. Without that, the call fails, as it did in older releases. */
-bool sets_overwrite_events(const struct command_row *row, struct reader arguments);
+/* Whether a call sets what servers know only from feature level 12 on: a newer setting, or the
+ * event classes o and c. It then needs 1 as its `last`, because its row has no room for a fourth
+ * number. Without that, the call fails, as it did in older releases. */
+bool sets_newest_settings(const struct command_row *row, struct reader arguments);
 
 /*
  * Checks a value as CONFIG SET does, and writes its canonical form, which KV.CONFIGURE takes. A

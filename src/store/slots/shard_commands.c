@@ -13,6 +13,7 @@
 #include "store/slots/shared_items.h"
 #include "store/slots/split.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 enum { WORK_PER_KEY = 64 };
@@ -129,6 +130,22 @@ static void take_users(struct store *store, struct reader *arguments)
     pins_sweep_if_moved(&store->map);
 }
 
+/* Gives a cluster that is about to get its first shards a direct port, unless the operator has
+ * chosen one, or none. Replies 1 if it has done so. */
+static void choose_direct_port(struct store *store)
+{
+    struct map *map = &store->map;
+    const bool is_chosen =
+        map->shard.is_set || map->settings[SETTING_DIRECT_PORT_OFFSET].is_stored ||
+        setting_is_configured(map, setting_name(SETTING_DIRECT_PORT_OFFSET), "0");
+    if (!is_chosen) {
+        struct setting setting = {.number = DIRECT_PORT_OFFSET_DEFAULT};
+        (void)snprintf(setting.text, sizeof setting.text, "%d", DIRECT_PORT_OFFSET_DEFAULT);
+        setting_store(map, SETTING_DIRECT_PORT_OFFSET, &setting);
+    }
+    reply_put_integer(&store->page, !is_chosen);
+}
+
 static void execute_shard(struct store *store, struct reader *arguments, struct reply *)
 {
     const struct slice word = reader_sized(arguments);
@@ -139,6 +156,8 @@ static void execute_shard(struct store *store, struct reader *arguments, struct 
         if (parse_integer(store, reader_sized(arguments), &number)) {
             take_directory(store, reader_sized(arguments), &number);
         }
+    } else if (slice_is_word(word, "direct") && count == 0 && store->random != 0) {
+        choose_direct_port(store);
     } else if (!merges && !(slice_is_word(word, "users") && count == 3)) {
         if (!split_execute(store, word, arguments)) {
             (void)fail_syntax(store);
@@ -288,7 +307,7 @@ static const struct command_row rows[] = {
      .syntax = "{ASSIGN {shard:integer directory} | MERGE directory | USERS {version:integer after "
                "page} | PREPARE {ticket:integer directory} | SPLIT {ticket:integer directory} | "
                "CANCEL | FREEZE {identity:integer generation:integer} | ABORT index:integer | "
-               "RELEASE index:integer | OWN index:integer | SWEEP}",
+               "RELEASE index:integer | OWN index:integer | SWEEP | DIRECT}",
      .execute = ON_SERVER(execute_shard)},
     {.name = "kv.shards",
      .number = SHARDS_NUMBER,

@@ -36,7 +36,11 @@ static const struct setting_row {
                                       ACCEPTS_CHOICE("delete, keep"), .level = LEVEL_REDIS_8},
     [SETTING_CHECK_SLOTS] = {"check-slots", "off", ACCEPTS_CHOICE("off, count, enforce"),
                              .level = LEVEL_REDIS_8},
+    [SETTING_DIRECT_PORT_OFFSET] = {"direct-port-offset", "0", ACCEPTS_NUMBER(0, UINT16_MAX - 1),
+                                    .level = LEVEL_NEWEST_SETTINGS, .stores_initial = true},
 };
+
+static const char configured_prefix[] = "configured:";
 
 enum setting_id setting_find(struct slice name)
 {
@@ -61,6 +65,12 @@ uint32_t setting_level(struct slice name)
 {
     const enum setting_id id = setting_find(name);
     return id < SETTINGS && rows[id].level != 0 ? rows[id].level : LEVEL_SETTINGS;
+}
+
+uint32_t setting_item_level(struct slice key)
+{
+    const struct slice prefix = slice_of_string(configured_prefix);
+    return setting_level(slice_has_prefix(key, prefix) ? slice_after(key, prefix.size) : key);
 }
 
 /* ---- values ---- */
@@ -181,8 +191,6 @@ void setting_store(struct map *map, enum setting_id id, const struct setting *se
     map->settings[id] = *setting;
     map->settings[id].is_stored = is_stored;
 }
-
-static const char configured_prefix[] = "configured:";
 
 static struct slice configured_key(const char *name, char room[SETTING_SIZE_MAX])
 {

@@ -7,7 +7,7 @@
  * (base/pins.h).
  *
  * A new setting needs an id here and a row in settings.c. Older servers do not know it, so
- * KV.CONFIG and KV.CONFIGURE also need new call numbers for it.
+ * its row names a feature level: see sets_newest_settings in store/records/settings.h.
  */
 #ifndef STORE_VALUES_SETTINGS_H
 #define STORE_VALUES_SETTINGS_H
@@ -28,9 +28,12 @@ enum setting_id {
     SETTING_SEARCH_TIMEOUT,      /* in ms; 0: none */
     SETTING_REDIS_COMPATIBILITY, /* New clusters set it: cluster/founding.h. */
     SETTING_JSON_EMPTY_DOCUMENTS,
-    SETTING_CHECK_SLOTS, /* shards/slot_check.h */
+    SETTING_CHECK_SLOTS,        /* shards/slot_check.h */
+    SETTING_DIRECT_PORT_OFFSET, /* shards/direct_port.h; 0: there is no direct port */
     SETTINGS,
 };
+
+enum { DIRECT_PORT_OFFSET_DEFAULT = 3000 }; /* from the client port; new shards get it */
 
 /* The values of SETTING_REDIS_COMPATIBILITY. */
 enum redis_compatibility { COMPATIBLE_WITH_7_0, COMPATIBLE_WITH_8_4 };
@@ -80,6 +83,8 @@ const char *setting_name(enum setting_id id);
 const char *setting_compatibility_text(bool is_redis_8);
 /* Returns the feature level that KV.CONFIG needs for the setting of this name. */
 uint32_t setting_level(struct slice name);
+/* The same for the key of an item of SETTINGS_DATABASE. */
+uint32_t setting_item_level(struct slice key);
 
 /* Parses a value from a client. If it is invalid, returns false with Redis's error text. */
 bool setting_parse_as(const struct setting_syntax *syntax, struct slice text,

@@ -20,6 +20,7 @@ struct redis_link {
     uint8_t database;              /* that the connection has selected */
     struct buf result;
     bool has_no_shards;
+    bool is_for_one_shard;                 /* Its server must not answer for other shards. */
     struct redis_link *shards[SHARDS_MAX]; /* NULL until first use */
 };
 
@@ -27,6 +28,7 @@ struct redis_link *redis_link_new(struct kvapp_client *client, const char *membe
 {
     struct redis_link *redis = memory_new(1, sizeof *redis);
     redis->channel = link_channel(client);
+    redis->is_for_one_shard = client->addressed != 0;
     if (member != NULL) {
         (void)address_add_port(member, client->port_offset, redis->server);
     }
@@ -160,7 +162,11 @@ static int greet(struct channel *channel)
         slice_of_string(has_user ? access->user : "default"), slice_of_string(access->password)};
     redis->database = 0;
     const bool has_login = has_user || access->password[0] != '\0';
-    const int status = prepare(redis, words, has_login ? 5 : 2);
+    int status = prepare(redis, words, has_login ? 5 : 2);
+    if (status == 0 && redis->is_for_one_shard) {
+        const struct slice span = slice_of_string("KV.SPANSLOTS");
+        status = exchange(redis, &span, 1); /* A user may lack the permission for it. */
+    }
     if (status == KV_ERR_LOGIN) {
         return link_fail_login(channel);
     }
@@ -256,6 +262,7 @@ static int choose_shard(struct redis_link **redis, int owner)
     if (status == 0) {
         *of_shard = *of_shard != NULL ? *of_shard : redis_link_new(client, NULL, 0);
         *redis = *of_shard;
+        (*redis)->is_for_one_shard = false; /* Requests that span slots must still fail. */
     }
     return status;
 }

@@ -6,6 +6,7 @@
 #include "kvapp/err.h"
 #include "server/server.h"
 #include "store/encoding/shard_directory.h"
+#include "store/values/settings.h"
 #include "tools/cert/signer.h"
 
 #include <inttypes.h>
@@ -275,7 +276,7 @@ int server_list_parse(struct server_list *servers, struct slice word, char *erro
 
 static bool share_any_port(const char *address, const char *other, uint32_t offset)
 {
-    const uint32_t offsets[] = {0, offset, HTTP_PORT_OFFSET};
+    const uint32_t offsets[] = {0, offset, HTTP_PORT_OFFSET, offset + DIRECT_PORT_OFFSET_DEFAULT};
     const size_t count = sizeof offsets / sizeof offsets[0];
     for (size_t i = 0; i < count * count; i++) {
         if (host_port(address) + offsets[i / count] == host_port(other) + offsets[i % count]) {

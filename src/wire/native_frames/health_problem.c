@@ -54,6 +54,7 @@ static const char *const names[HEALTH_PROBLEM_COUNT] = {
     [HEALTH_SHARD_PROBLEM] = "shard_problem",
     [HEALTH_SPLIT_WAITS] = "split_waits",
     [HEALTH_REPLICA_REFUSED] = "replica_refused",
+    [HEALTH_DIRECT_PORT] = "direct_port",
 };
 
 const char *health_problem_name(enum health_problem problem)

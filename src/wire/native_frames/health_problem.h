@@ -61,6 +61,7 @@ enum health_problem {
     HEALTH_LINK_PARTIAL,    /* leader: a migration's copy is incomplete, so reads are refused */
     HEALTH_LINK_LEASES,     /* leader: leases cannot expire, because the old etcd may renew them */
     HEALTH_LINK_LOSSES,     /* leader: a migration has losses that nobody has accepted */
+    HEALTH_DIRECT_PORT,     /* This server cannot listen on its direct port. */
     HEALTH_PROBLEM_COUNT,
 };
 

@@ -2,6 +2,7 @@
 #include "tools/shell/shard_admin/commands_shard.h"
 
 #include "base/amounts.h"
+#include "base/feature_level.h"
 #include "base/memory.h"
 #include "client/client.h"
 #include "config/program/clock.h"
@@ -205,6 +206,17 @@ static enum exit_status check_losses(const struct assembling *assembling)
 
 /* ---- writing ---- */
 
+int shards_choose_direct_port(struct kvapp_client *client)
+{
+    static const struct kvapp_word words[] = {{"kv.shard", 8}, {"direct", 6}};
+    struct kvapp_levels levels;
+    struct kvapp_reply reply;
+    const int status = kvapp_upgrade(client, false, &levels);
+    return status != 0 || levels.used < LEVEL_NEWEST_SETTINGS
+               ? status
+               : kvapp_call(client, words, 2, &reply);
+}
+
 static int send_directory(struct assembling *assembling, size_t shard, struct slice directory)
 {
     const bool is_kept = assembling->plan.steps[shard] == ASSEMBLY_KEPT;
@@ -216,7 +228,11 @@ static int send_directory(struct assembling *assembling, size_t shard, struct sl
         {"kv.shard", 8}, {"assign", 6}, {number, (size_t)digits}, bytes};
     const struct kvapp_word merge[] = {{"kv.shard", 8}, {"merge", 5}, bytes};
     struct kvapp_reply reply;
-    return kvapp_call(client, is_kept ? merge : assign, is_kept ? 3 : 4, &reply);
+    const int status = shard == 0 && assembling->plan.steps[0] == ASSEMBLY_NEW
+                           ? shards_choose_direct_port(client)
+                           : 0;
+    return status != 0 ? status
+                       : kvapp_call(client, is_kept ? merge : assign, is_kept ? 3 : 4, &reply);
 }
 
 static enum exit_status send_all(struct assembling *assembling)

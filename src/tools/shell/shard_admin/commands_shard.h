@@ -45,4 +45,7 @@ int shards_describe(struct kvapp_client *client, struct shard_candidate *candida
 enum exit_status split_run(struct cli *cli, const struct cli_call *call);
 enum exit_status split_cancel(struct cli *cli, const struct cli_call *call);
 
+/* Sets direct-port-offset in a cluster that is about to become shard 0, unless the operator has. */
+int shards_choose_direct_port(struct kvapp_client *client);
+
 #endif

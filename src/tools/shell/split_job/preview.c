@@ -5,6 +5,7 @@
 #include "base/number.h"
 #include "redis/state/resp/resp_client.h"
 #include "store/encoding/reply_value.h"
+#include "store/values/settings.h"
 #include "tools/common/terminal.h"
 #include "tools/setup/host_list.h"
 #include "tools/shell/shard_admin/commands_shard.h"
@@ -12,6 +13,8 @@
 #include "tools/shell/shard_admin/shard_pins.h"
 #include "tools/shell/status/info.h"
 #include "tools/shell/table.h"
+
+#include <inttypes.h>
 
 enum {
     BASE_MEMORY = 64 << 20, /* all that a witness needs */
@@ -31,6 +34,7 @@ struct estimate {
     bool is_checked;         /* by the setting check-slots */
     bool has_old_level;      /* The cluster is below LEVEL_PINS. */
     struct pins_report pins; /* with the rules of the options */
+    uint64_t direct_offset;  /* the setting direct-port-offset, as the split will leave it */
 };
 
 /* ---- asking the parent ---- */
@@ -46,15 +50,30 @@ static uint64_t keys_of_database(const struct kvapp_reply *info, unsigned databa
     return number_parse_digits(text_split(&text, ','), &keys) ? keys : 0;
 }
 
-static int ask_setting(struct redis_link *link, struct estimate *estimate)
+static int ask_setting(struct redis_link *link, const char *name, struct slice *ret_value)
 {
     const struct slice words[] = {slice_of_string("CONFIG"), slice_of_string("GET"),
-                                  slice_of_string("check-slots")};
+                                  slice_of_string(name)};
     struct kvapp_reply reply;
     const int status = redis_link_call(link, 0, words, 3, &reply);
     struct reader values = reader_of(slice_of(reply.data, status == 0 ? reply.size : 0));
+    *ret_value = slice_of(NULL, 0);
     for (struct reply_value value; values.left > 0 && reply_value_next(&values, &value);) {
-        estimate->is_checked = slice_is_one_of(value.bytes, "count enforce");
+        *ret_value = value.bytes;
+    }
+    return status;
+}
+
+static int ask_settings(const struct split_job *job, struct redis_link *link,
+                        struct estimate *estimate)
+{
+    struct slice value;
+    int status = ask_setting(link, "check-slots", &value);
+    estimate->is_checked = slice_is_one_of(value, "count enforce");
+    status = status != 0 ? status : ask_setting(link, "direct-port-offset", &value);
+    if (status == 0 && number_parse_digits(value, &estimate->direct_offset) &&
+        estimate->direct_offset == 0 && job->reports[0].directory == NULL) {
+        estimate->direct_offset = DIRECT_PORT_OFFSET_DEFAULT;
     }
     return status;
 }
@@ -87,7 +106,7 @@ static enum exit_status ask_parent(const struct split_job *job, struct estimate 
 {
     struct redis_link *link = redis_link_new(job->clients[job->parent], NULL, 0);
     struct kvapp_reply info;
-    int status = ask_setting(link, estimate);
+    int status = ask_settings(job, link, estimate);
     if (status == 0 && !info_ask(link, "everything", &info)) {
         status = info.status;
     }
@@ -157,6 +176,15 @@ static json_t *server_json(const struct split_job *job, const struct shard_membe
     return object;
 }
 
+static void show_direct_ports(const struct split_job *job, uint64_t offset, FILE *out)
+{
+    const struct shard_member *first = &job->row.members[0];
+    (void)fprintf(out,
+                  "Redis Cluster clients also use each data member's direct port, so open it in "
+                  "firewalls.\nIt is the client port plus %" PRIu64 ", such as %" PRIu64 ".\n\n",
+                  offset, host_port(first->address) + job->row.client_port_offset + offset);
+}
+
 static void show(struct split_job *job, const struct estimate *estimate)
 {
     const struct amount kept = {estimate->whole.keys - estimate->moved.keys,
@@ -193,6 +221,9 @@ static void show(struct split_job *job, const struct estimate *estimate)
                   job->parent);
     table_print(out, server_columns, servers);
     (void)fputc('\n', out);
+    if (estimate->direct_offset != 0) {
+        show_direct_ports(job, estimate->direct_offset, out);
+    }
     (void)fflush(out);
 }
 

@@ -133,7 +133,11 @@ static enum exit_status send_plan(const struct split_job *job)
             return fail_at(job, shard, status);
         }
     }
-    const int status = send_step(job, job->parent, "split", &job->plan.after);
+    int status = job->reports[0].directory == NULL ? shards_choose_direct_port(job->clients[0]) : 0;
+    if (status != 0) {
+        return fail_at(job, 0, status);
+    }
+    status = send_step(job, job->parent, "split", &job->plan.after);
     const enum exit_status exit_status =
         status == 0 ? EXIT_DONE : fail_at(job, job->parent, status);
     if (status == KV_ERR_OUTCOME_UNKNOWN) {
