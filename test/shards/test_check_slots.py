@@ -231,7 +231,8 @@ def the_proposal_covers_all_servers_and_shows_the_pinned_share(env: Environment)
     expect(all(part in text for part in ("pin    rq:", "pin    tag:", "2 of the 8 keys", "(25%)",
                                          "shard pins apply")), text)
     cluster.followers()[0].kill()
-    expect(b"needs the report of" in env.client(cluster, "shard", "pins", "apply").stderr, "applied")
+    done = env.client(cluster, "shard", "pins", "apply")
+    expect(b"needs the report of" in done.stderr, done)
 
 
 @case()
@@ -243,7 +244,8 @@ def enforce_follows_the_rules(env: Environment) -> None:
                      [("EVAL", "#!lua\n" + TWO_KEYS, 1, "rq:b", "rq:f")]):
         expect_equal(send(server, requests), [], requests)
     for requests in ([("MSET", "rq:{u}", 1, "{u}", 1)], [("MSETNX", "c:b", 1, "c:f", 1)],
-                     [("MSET", "c:b", 1, "c:lock:f", 1)], [("WATCH", "c:b"), *cached("c:b", "c:f")]):
+                     [("MSET", "c:b", 1, "c:lock:f", 1)],
+                     [("WATCH", "c:b"), *cached("c:b", "c:f")]):
         expect_equal(send(server, requests)[0].code, "CROSSSLOT", requests)
 
 

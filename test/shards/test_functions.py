@@ -76,7 +76,7 @@ def a_shard_that_was_down_catches_up(env: Environment) -> None:
         before = shards.ask(0, "FUNCTION", "LIST")
         with shards.connect(0) as connection:  # The reply waits for the other shard.
             connection.send(resp.encode("FUNCTION", *words))
-            wait_until(lambda old=before: shards.ask(0, "FUNCTION", "LIST") != old, 10, "it has run")
+            wait_until(lambda old=before: shards.ask(0, "FUNCTION", "LIST") != old, 10, "a change")
     shards.clusters[1].start()
     wait_until(lambda: results(shards, "kept") == [2, 2], 20, "the shard has the libraries")
     expect_equal([results(shards, name) for name in ("added", "flushed")], [[3, 3], [None, None]])

@@ -73,8 +73,8 @@ def pinned_keys_stay_in_shard_0_through_splits(env: Environment) -> None:
     first, second = shards.key_of(1, "rq:job:"), shards.key_of(2, "rq:job:")
     with shards.connect(0) as connection:
         replies = connection.pipeline([
-            ("WATCH", first), ("MULTI",), ("APPEND", first, "1"), ("APPEND", second, "2"), ("EXEC",),
-            ("EVAL", "#!lua\nreturn redis.call('GET', ARGV[1])", 1, first, second),
+            ("WATCH", first), ("MULTI",), ("APPEND", first, "1"), ("APPEND", second, "2"),
+            ("EXEC",), ("EVAL", "#!lua\nreturn redis.call('GET', ARGV[1])", 1, first, second),
             ("SADD", "rq:ids", second[7:]), ("SORT", "rq:ids", "BY", "nosort", "GET", "rq:job:*")])
         expect_equal(replies[4:], [[2, 2], b"v2", 1, [b"v2"]])
         expect(b"patterns of SORT" in connection.ask("SORT", "rq:ids", "GET", "rq:*"),
@@ -98,7 +98,8 @@ def an_assembly_sets_the_first_rules(env: Environment) -> None:
     put(shards, keys)
     expect_equal([stored(shards, 1), stored(shards, 0)], [keys[:1], keys[1:]])
     expect("shard pins" in refusal(shards, "shard", "assemble", "--pin", "a"), "a second assembly")
-    expect("shard pins" in refusal(shards, "shard", "split", "0", "127.0.0.2", "--pin", "a"), "split")
+    expect("shard pins" in refusal(shards, "shard", "split", "0", "127.0.0.2", "--pin", "a"),
+           "a later split")
 
 
 @case(timeout=90)
@@ -106,7 +107,7 @@ def with_shards_only_a_prefix_without_keys_moves(env: Environment) -> None:
     shards = Shards(env, 2).start()
     key, deeper = shards.key_of(1, "job:"), shards.key_of(1, "job:log:")
     put(shards, [key, deeper, "jog", "joa"])
-    expect(f"shard 1 has the key {key}" in refusal(shards, "shard", "pins", "pin", "job:"), "pinned")
+    expect(f"shard 1 has the key {key}" in refusal(shards, "shard", "pins", "pin", "job:"), key)
     expect_equal(rules(shards, "loose", "job:"), ["loose job:"])
     shards.succeed("delete", key)
     expect(deeper in refusal(shards, "shard", "pins", "pin", "job:"), "the second key")

@@ -12,7 +12,7 @@ foreach file : [
     'large_values/test_kv_large_strings.c', 'large_values/test_kv_uploads.c',
     'large_values/test_large_elements.c',
     'records/test_kv_backups.c', 'records/test_kv_machines.c',
-    'slots/test_kv_shards.c', 'slots/test_kv_split.c',
+    'slots/test_kv_pins.c', 'slots/test_kv_shards.c', 'slots/test_kv_split.c',
     'strings/test_kv_compare.c',
     'tree/test_elements.c', 'tree/test_elements_diff.c', 'tree/test_items.c',
     'users/test_kv_users.c', 'users/test_login_throttle.c',

@@ -122,6 +122,7 @@ EXAMPLES = {
     "kv.initadmin": f"ACL SETUSER a; KV.INITADMIN b #{'0' * 64}",  # The cluster stays open.
     "kv.machine": "KV.MACHINE FORGET a:1",
     "kv.notify": "KV.NOTIFY Kt",
+    "kv.pin": "KV.PIN LOOSE a",
     "kv.shard": "KV.SHARD MERGE a",
     "kv.trust": "KV.TRUST ACCEPT",
     "kv.source": f"KV.SOURCE START {'a' * 40} ''",
