@@ -63,6 +63,12 @@ def a_cluster_client_may_send_a_change_to_every_shard(env: Environment) -> None:
     expect_equal(ask_all("DELETE", "two"), [b"ERR Library not found"] * 2)
     expect_equal(ask_all("RESTORE", dump), [b"OK"] * 2)
     expect_equal(results(shards, "one"), [1, 1])
+    for name in "abc":
+        shards.ask(0, "FUNCTION", "LOAD", library(name, 2, 600_000))
+    dump = shards.ask(0, "FUNCTION", "DUMP")  # more than a log entry
+    expect_equal(ask_all("FLUSH"), [b"OK"] * 2)
+    expect_equal(ask_all("RESTORE", dump), [b"OK"] * 2)
+    expect_equal(results(shards, "c"), [2, 2])
 
 
 @case(timeout=90)

@@ -40,7 +40,11 @@ void functions_share(const struct handler_call *call)
     CHECK(reader_finished(&reader));
     /* A cluster client sends the change to every shard. */
     const bool may_repeat = shards->directory->count > 1 && !route_forwards(call->connection);
-    command.last = LIBRARY_IS_SHARED | (may_repeat ? LIBRARY_MAY_REPEAT : 0) |
+    /* Only shard 0 can publish a RESTORE that exceeds one log entry, since it is uploaded in parts.
+     * Such a client sends it there, too. */
+    const bool stays_here = may_repeat && shards->number != 0 &&
+                            record->commands_size + BATCH_HEADER_MAX > COMMAND_SIZE_MAX;
+    command.last = (stays_here ? 0 : LIBRARY_IS_SHARED) | (may_repeat ? LIBRARY_MAY_REPEAT : 0) |
                    (deletes_own_library(call) ? LIBRARY_WAS_FOUND : 0);
     struct buf encoded = {0};
     command_encode_into_batch(&command, &encoded);

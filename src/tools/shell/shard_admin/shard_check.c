@@ -238,7 +238,7 @@ static int propose(struct kvapp_client *client, const struct pin_rules *added,
         return 0;
     }
     const int status = pins_ask(client, NULL, &report->outcome);
-    if (status != 0) { /* Below LEVEL_PINS, the findings remain. */
+    if (status != 0) { /* Release 0.8 proposes nothing. */
         return status == KV_ERR_COMMAND_UNKNOWN ? 0 : status;
     }
     struct seen_stem *stems = (struct seen_stem *)report->stems.data;

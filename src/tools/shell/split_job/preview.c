@@ -2,6 +2,7 @@
 #include "tools/shell/split_job/job.h"
 
 #include "base/amounts.h"
+#include "base/feature_level.h"
 #include "base/number.h"
 #include "redis/state/resp/resp_client.h"
 #include "store/encoding/reply_value.h"
@@ -87,11 +88,17 @@ static enum exit_status ask_pins(struct split_job *job, struct estimate *estimat
             job, "the cluster has shards already, so change the prefix rules with '%sshard pins'",
             output_program(&job->cli->output));
     }
-    int status = pins_ask(parent, NULL, &estimate->pins);
-    estimate->has_old_level = status == KV_ERR_COMMAND_UNKNOWN;
+    struct kvapp_levels levels;
+    int status = kvapp_upgrade(parent, false, &levels);
+    estimate->has_old_level = status == 0 && levels.used < LEVEL_PINS;
+    if (estimate->has_old_level) {
+        return has_options ? split_refuse(job, "prefix rules need '%supgrade finish'",
+                                          output_program(&job->cli->output))
+                           : EXIT_DONE;
+    }
+    status = status != 0 ? status : pins_ask(parent, NULL, &estimate->pins);
     if (status != 0) {
-        return estimate->has_old_level && !has_options ? EXIT_DONE
-                                                       : cli_show_error(job->cli, status);
+        return cli_show_error(job->cli, status);
     }
     const enum exit_status exit_status =
         pins_read_options(job->cli, job->options, &estimate->pins.pins.rules, &job->added_pins);
