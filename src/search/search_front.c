@@ -36,7 +36,8 @@ bool search_front_submit(struct client_connection *connection, const struct requ
                          const struct command *command, struct slice bytes)
 {
     struct shards *shards = connection->front->shards;
-    if (!shards->is_sharded || !command_searches_all_shards(command)) {
+    if (!shards->is_sharded ||
+        !(command_searches_all_shards(command) || held_cursors_serve(shards, command))) {
         return false;
     }
     queries_submit(shards, request, bytes);

@@ -1,4 +1,4 @@
-"""Large integers and long synonym lists, while servers of 0.8 run beside the new version."""
+"""Large integers, long synonym lists and late pages, while servers of 0.8 run beside new ones."""
 
 import pathlib
 
@@ -6,7 +6,7 @@ import released  # puts test/lib into the path
 
 import resp
 from cluster import Environment, Server
-from indexes import expect_reply, succeed
+from indexes import expect_reply, send, succeed
 from sharded_cluster import Shards
 from tap import Skip, expect, expect_equal, run, wait_until
 
@@ -91,6 +91,45 @@ def shards_of_both_versions_merge_large_integers(env: Environment, release: str)
                          [1, [b"n", b"%d" % ID]])
             succeed(client, "FT.AGGREGATE i * GROUPBY 1 @n REDUCE SUM 1 @n REDUCE MAX 1 @n "
                             "REDUCE COUNT_DISTINCT 1 @n")
+
+
+def read_pages(server: Server) -> list[object]:
+    """Returns results for which new shards send stubs."""
+    client = resp.Connection(server.client_address, timeout=60)
+    pages = send(client, "FT.SEARCH i * SORTBY n LIMIT 280 5", "FT.SEARCH i tea LIMIT 280 5",
+                 "FT.AGGREGATE i * LOAD * FILTER @n>3 SORTBY 1 @n LIMIT 280 5")
+    reply = send(client, "FT.AGGREGATE i * LOAD * WITHCURSOR COUNT 100")[0]
+    while not isinstance(reply, resp.Error) and reply[1] != 0:
+        pages.append(reply[0])
+        reply = client.ask("FT.CURSOR", "READ", "i", reply[1])
+    return [*pages, reply]
+
+
+@released.case_with_binary("834378b9", timeout=600)
+def late_pages_and_cursors_work_at_every_stage_of_an_upgrade(
+        env: Environment, release: str) -> None:
+    shards = Shards(env, 2, 3, witness=True)
+    for server in shards.servers:
+        server.binary = build(release)
+    succeed(shards.start().connect(0), "FT.CREATE i SCHEMA n NUMERIC t TEXT")
+    for number in 0, 1:
+        succeed(shards.connect(number), *(f"HSET k{n} n {n} t tea body {'x' * 10_000}"
+                                          for n in range(300) if shards.owner(f"k{n}") == number))
+    wanted = read_pages(shards.servers[0])
+    expect(not any(isinstance(page, resp.Error) for page in wanted), "0.8 has the pages")
+
+    def compare() -> None:
+        for cluster in shards.clusters:
+            cluster.wait_settled()
+        for server in shards.servers:
+            expect(server.is_witness or read_pages(server) == wanted, "the pages", server.id)
+
+    for number in 0, 1:
+        for server in shards.clusters[number].servers:
+            upgrade(env, server)
+            compare()
+        shards.succeed("--shard", str(number), "upgrade", "finish")
+        compare()
 
 
 @released.case_with_binary("834378b9", timeout=600)

@@ -19,6 +19,8 @@ endforeach
 test('types-suggestions', python, args: [files('test_suggestions.py'), binaries], kwargs: cases)
 
 # The same across shards.
-foreach file : ['fan_out/test_search.py', 'fan_out/test_search_results.py']
+foreach file : [
+    'fan_out/test_search.py', 'fan_out/test_search_pages.py', 'fan_out/test_search_results.py',
+]
     test('shards-' + fs.stem(file).substring(5), python, args: [files(file), binaries], kwargs: cases)
 endforeach

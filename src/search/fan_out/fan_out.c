@@ -14,6 +14,7 @@ static void after_changes(struct shard_server *server)
 {
     query_parts_step(server);
     queries_step(server);
+    held_cursors_step(server);
 }
 
 static bool is_drained(const struct shard_searches *searches)

@@ -1,8 +1,10 @@
 /* Searches across shards. queries.c coordinates those of this server's clients, and query_parts.c
- * executes this shard's part of any server's search. drops.c deletes the documents of an index. */
+ * executes this shard's part of any server's search. held_cursors.c finds the parts of a cursor
+ * in other shards, and drops.c deletes the documents of an index. */
 #ifndef SEARCH_FAN_OUT_FAN_OUT_H
 #define SEARCH_FAN_OUT_FAN_OUT_H
 
+#include "search/state/aggregate/cursors.h"
 #include "shards/internal.h"
 #include "wire/peer_frames/shards.h"
 
@@ -35,12 +37,16 @@ void fan_out_done(struct shards *shards);
 
 /* ---- queries.c ---- */
 
-/* As submit_anywhere, for a client's search that needs all shards: command_searches_all_shards. */
+/* As submit_anywhere, for a client's command that needs all shards: command_searches_all_shards
+ * or held_cursors_serve. */
 void queries_submit(struct shards *shards, const struct request *request, struct slice command);
 
 void queries_init(struct shard_server *server);
 void queries_step(struct shard_server *server);
 void queries_stop(struct shard_server *server);
+
+/* ---- query_replies.c ---- */
+
 int queries_take_result(struct link *link, struct slice payload);
 
 /* Takes this shard's own part, in one chunk. */
@@ -58,6 +64,36 @@ int query_parts_take_query(struct link *link, struct slice payload);
 
 /* Executes a query of this server. The result may come immediately. */
 void query_parts_begin_own(struct shard_server *server, const struct shard_query *query);
+
+/* ---- held_cursors.c ---- */
+
+/* A query without a command cancels the part with its tag. With this bit, it closes the held cursor
+ * whose id is the rest of the tag. */
+#define HELD_CURSOR_TAG (UINT64_C(1) << 63)
+
+bool command_uses_cursor(const struct command *command);
+
+/* Returns the id in FT.CURSOR, or 0. */
+uint64_t command_cursor_id(const struct command *command);
+
+/* Returns the client's FT.AGGREGATE as FT.CURSOR READ, which borrows `arguments`. */
+struct command command_read_cursor(struct command aggregate, uint64_t id, struct buf *arguments);
+
+/* Whether a client's command is FT.CURSOR, and shards hold the values of its rows. */
+bool held_cursors_serve(struct shards *shards, const struct command *command);
+
+/* These ignore a cursor that this server does not have. */
+struct remote_values *held_cursors_find(const struct shard_server *server, uint64_t id);
+void held_cursors_abandon(const struct shard_server *server, uint64_t id);
+
+/* Returns a link to the member that holds a cursor, or NULL. */
+struct link *held_cursors_link(const struct shard_server *server, size_t shard, uint64_t member);
+
+/* Tells the member to close the cursor. Otherwise that happens when it has been idle. */
+void held_cursors_release(const struct shard_server *server, struct held_cursor held);
+
+/* Releases those of the cursors that this server has closed. */
+void held_cursors_step(const struct shard_server *server);
 
 /* ---- drops.c ---- */
 

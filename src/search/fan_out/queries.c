@@ -2,27 +2,30 @@
  * Coordinates the searches of this server's clients: search/state/merge/search_parts.h.
  *
  *     COLLECTING ── all parts have hits ──► MERGING ──► ENDED
- *       │     ▲
- *       └─────┘ with the statistics of all shards, or again from the beginning
+ *       │     ▲                                │
+ *       └─────┴──────── a follow-up ───────────┘
+ *       with the statistics of all shards, or again from the beginning
  *
  * A shard that cannot reply is asked again. If the parts do not cover each slot once, or are from
  * different definitions, all shards are asked again. Either event is a setback, and the retries end
  * a few seconds after the first one. A shard that is executing its part needs no deadline here: its
  * own limits apply, and its link closes if it falls silent.
  *
- * A query that finds no memory for a part gives up the others. Such queries then take turns.
+ * Queries that have found no memory for a part (query_replies.c) take turns.
  *
  * The parts of a deletion (drops.c) have no hits, so that query ends without a merge.
  *
+ * FT.CURSOR begins with a merge without parts, whose follow-up asks for the values of the next
+ * rows. The queries of one cursor run one after the other.
+ *
  * Callbacks only change a query. queries_step alone frees it.
  */
-#include "search/fan_out/fan_out.h"
+#include "search/fan_out/query.h"
 
 #include "base/amounts.h"
+#include "base/feature_level.h"
 #include "base/memory.h"
 #include "base/mutation.h"
-#include "base/number.h"
-#include "search/state/merge/search_parts.h"
 #include "store/commands/check.h"
 #include "store/encoding/reply_value.h"
 
@@ -34,41 +37,7 @@ enum {
     RETRY_MS_MIN = 5,
     RETRY_DOUBLINGS_MAX = 6,
     MERGES_MAX = 8,
-    HELD_SIZE_MAX = 4 * LOCAL_REPLY_SIZE_MAX,
-    /* This much is always available, so that small searches work on a full server. */
-    HELD_SIZE_FREE = LIMIT(256 * 1024, 16 * 1024),
 };
-
-/* One shard's reply to the current step of a query. */
-struct shard_reply {
-    enum { REPLY_UNASKED, REPLY_AWAITED, REPLY_COMPLETE } state;
-    uint64_t tag;
-    uint64_t link; /* 0: the shard is this one */
-    size_t size;   /* of the whole reply; 0 before its first chunk */
-    struct buf bytes;
-};
-
-struct query {
-    struct list at; /* in shard_searches.queries */
-    enum { QUERY_COLLECTING, QUERY_MERGING, QUERY_ENDED } phase;
-    struct request request;
-    struct buf original; /* the client's command */
-    struct buf command;  /* that of the current step */
-    enum search_step step;
-    bool is_deletion;
-    bool has_lacked_memory;
-    struct shard_reply replies[SHARDS_MAX];
-    struct search_parts parts; /* `count` is the number of shards in this attempt. */
-    unsigned setbacks;
-    uint64_t due_ms;      /* No shard is asked earlier. */
-    uint64_t deadline_ms; /* 0: there was no setback */
-};
-
-bool queries_have_memory(const struct shard_server *server, size_t held_size, size_t size)
-{
-    return held_size + size <= HELD_SIZE_FREE ||
-           (held_size + size <= HELD_SIZE_MAX && size <= view_reply_room(server->host.node));
-}
 
 /* ---- the end of a query ---- */
 
@@ -79,6 +48,7 @@ static void forget_reply(struct shard_server *server, struct shard_reply *reply)
         shard_query_encode(&(struct shard_query){.tag = reply->tag}, link_begin_message(link));
         link_end_message(link);
     }
+    held_cursors_release(server, reply->held);
     server->searches->collected_size -= reply->size;
     buf_done(&reply->bytes);
     *reply = (struct shard_reply){0};
@@ -91,17 +61,18 @@ static void forget_replies(struct shard_server *server, struct query *query)
     }
 }
 
-static void finish(struct shard_server *server, struct query *query, const struct result *result)
+void query_finish(struct shard_server *server, struct query *query, const struct result *result)
 {
     query->phase = QUERY_ENDED;
+    if (query->opens_cursor && (result->reply.status != 0 || reply_is_error(&result->reply))) {
+        held_cursors_abandon(server, query->cursor);
+    }
     request_finish(&query->request, result);
     forget_replies(server, query);
     node_wake(server->host.node);
 }
 
-/* Ends the query with an error of the command, which the fronts do not retry. */
-__attribute__((format(printf, 3, 4))) static void
-fail_query(struct shard_server *server, struct query *query, const char *format, ...)
+void query_fail(struct shard_server *server, struct query *query, const char *format, ...)
 {
     char text[SHARD_SENTENCE_SIZE];
     va_list arguments;
@@ -110,19 +81,8 @@ fail_query(struct shard_server *server, struct query *query, const char *format,
     va_end(arguments);
     struct buf error = {0};
     reply_put_error(&error, text);
-    finish(server, query, &(struct result){.reply.data = buf_slice(&error)});
+    query_finish(server, query, &(struct result){.reply.data = buf_slice(&error)});
     buf_done(&error);
-}
-
-static void fail_too_large(struct shard_server *server, struct query *query)
-{
-    char each[SIZE_TEXT];
-    char all[SIZE_TEXT];
-    fail_query(server, query,
-               "ERR the results of the shards are too large to merge (at most %s each, and %s "
-               "together): narrow the query, lower its LIMIT, or load fewer fields",
-               number_describe_size(LOCAL_REPLY_SIZE_MAX, each),
-               number_describe_size(HELD_SIZE_MAX, all));
 }
 
 /* ---- setbacks ---- */
@@ -141,34 +101,24 @@ static bool note_setback(struct shard_server *server, struct query *query)
     return now_ms < query->deadline_ms;
 }
 
-static void retry_shard(struct shard_server *server, struct query *query, size_t shard,
-                        struct slice reason)
+void query_retry_shard(struct shard_server *server, struct query *query, size_t shard,
+                       struct slice reason)
 {
     forget_reply(server, &query->replies[shard]);
     if (!note_setback(server, query)) {
-        fail_query(server, query,
+        query_fail(server, query,
                    "CLUSTERDOWN a search needs all shards, but shard %zu cannot reply: %.*s", shard,
                    SLICE_ARGS(reason));
     }
 }
 
-/* `statistics` is an additional argument, unless it is empty. */
-static void set_step(struct query *query, enum search_step step, struct slice statistics)
+/* Sets the command for a shard. An empty choice gives a step that version 0.8 knows. */
+static void set_step(struct query *query, struct slice choice)
 {
     struct command command;
-    struct buf arguments = {0};
     command_decode_checked(buf_slice(&query->original), &command);
-    command.database = 0; /* Indexes cover only this database, and most shards have no other. */
-    command.last = (command.last & SEARCH_PROTOCOL_MASK) | (int64_t)step << SEARCH_STEP_SHIFT;
-    if (statistics.size > 0) {
-        buf_append_slice(&arguments, command.arguments);
-        buf_put_sized(&arguments, statistics);
-        command.arguments = buf_slice(&arguments);
-    }
-    buf_clear(&query->command);
-    command_encode(&command, &query->command);
-    buf_done(&arguments);
-    query->step = step;
+    search_step_encode(command, &(struct step_arguments){buf_slice(&query->statistics), choice},
+                       &query->command);
 }
 
 /* Returns the error with which another server would refuse the current command, or 0. */
@@ -185,140 +135,19 @@ static void begin_attempt(struct shard_server *server, struct query *query)
     forget_replies(server, query);
     query->phase = QUERY_COLLECTING;
     query->parts.count = server->shared.directory == NULL ? 1 : server->shared.directory->count;
-    set_step(query, SEARCH_FIRST, slice_of(NULL, 0));
+    query->parts.count = query->cursor != 0 ? 0 : query->parts.count;
+    query->parts.follow_up_count = 0;
+    query->follow_up = (struct follow_up){0};
+    buf_clear(&query->statistics);
 }
 
-static void retry_all(struct shard_server *server, struct query *query, const char *reason)
+void query_retry_all(struct shard_server *server, struct query *query, const char *reason)
 {
     if (note_setback(server, query)) {
         begin_attempt(server, query);
     } else {
-        fail_query(server, query, "TRYAGAIN the search has no complete result yet: %s", reason);
+        query_fail(server, query, "TRYAGAIN the search has no complete result yet: %s", reason);
     }
-}
-
-/* ---- replies of shards ---- */
-
-static bool is_temporary(int status)
-{
-    return retry_is_safe(status) || status == KV_ERR_STOPPED || status == KV_ERR_CONNECTION ||
-           status == KV_ERR_OUTCOME_UNKNOWN;
-}
-
-static void take_failure(struct shard_server *server, struct query *query, size_t shard,
-                         const struct shard_query_result *result)
-{
-    const struct slice reason = result->sentence.size > 0
-                                    ? result->sentence
-                                    : slice_of_string(kvapp_err_sentence(result->status));
-    query->replies[shard].state = REPLY_COMPLETE; /* It needs no cancellation. */
-    if (is_temporary(result->status)) {
-        retry_shard(server, query, shard, reason);
-    } else if (result->status == KV_ERR_REPLY_TOO_LARGE) {
-        fail_too_large(server, query);
-    } else {
-        char sentence[SHARD_SENTENCE_SIZE];
-        (void)snprintf(sentence, sizeof sentence, "shard %zu: %.*s", shard, SLICE_ARGS(reason));
-        finish(server, query,
-               &(struct result){.reply.status = result->status,
-                                .sentence = sentence,
-                                .is_out_of_memory = result->status == KV_ERR_FULL});
-    }
-}
-
-/* Large queries must leave each other the memory for their merges. */
-static bool leaves_room(const struct shard_server *server, size_t own_size, size_t size)
-{
-    const size_t of_others = server->searches->collected_size + size - own_size;
-    return own_size <= HELD_SIZE_FREE || of_others <= HELD_SIZE_FREE ||
-           of_others + own_size <= view_reply_room(server->host.node);
-}
-
-/* Reserves the memory for a whole part. A query that finds none gives up its other parts, so that
- * no query holds memory while it waits for more. */
-static bool reserve(struct shard_server *server, struct query *query, struct shard_reply *reply,
-                    size_t size)
-{
-    size_t own_size = size;
-    for (size_t shard = 0; shard < query->parts.count; shard++) {
-        own_size += query->replies[shard].size;
-    }
-    if (own_size > HELD_SIZE_MAX) {
-        fail_too_large(server, query);
-        return false;
-    }
-    if (!queries_have_memory(server, server->searches->collected_size, size) ||
-        !leaves_room(server, own_size, size)) {
-        query->has_lacked_memory = true;
-        retry_all(server, query, "this server has no memory for the results of the shards");
-        return false;
-    }
-    server->searches->collected_size += size;
-    reply->size = size;
-    (void)buf_reserve(&reply->bytes, size);
-    return true;
-}
-
-/* Returns false if the result is malformed. */
-static bool take_chunk(struct shard_server *server, struct query *query, size_t shard,
-                       const struct shard_query_result *result)
-{
-    struct shard_reply *reply = &query->replies[shard];
-    if (reply->size == 0 && !reserve(server, query, reply, result->size)) {
-        return true;
-    }
-    if (result->chunk.size > reply->size - reply->bytes.size) {
-        return false;
-    }
-    buf_append_slice(&reply->bytes, result->chunk);
-    if (reply->bytes.size < reply->size) {
-        return true;
-    }
-    const struct result whole = {.reply.data = buf_slice(&reply->bytes)};
-    struct reader reader = reader_of(whole.reply.data);
-    struct reply_value value;
-    if (reply_is_error(&whole.reply) && reply_value_next(&reader, &value)) {
-        reply->state = REPLY_COMPLETE;
-        finish(server, query, &whole);
-    } else if (search_part_decode(whole.reply.data, &query->parts.at[shard])) {
-        reply->state = REPLY_COMPLETE;
-    } else {
-        return false;
-    }
-    return true;
-}
-
-static void take_result(struct shard_server *server, size_t shard, uint64_t link,
-                        const struct shard_query_result *result)
-{
-    LIST_EACH (struct query, query, &server->searches->queries, at) {
-        const struct shard_reply *reply = &query->replies[shard];
-        if (reply->state != REPLY_AWAITED || reply->tag != result->tag || reply->link != link) {
-            continue;
-        }
-        if (result->status != 0) {
-            take_failure(server, query, shard, result);
-        } else if (!take_chunk(server, query, shard, result)) {
-            retry_shard(server, query, shard, slice_of_string("its result is malformed"));
-        }
-        node_wake(server->host.node);
-        return;
-    }
-}
-
-int queries_take_result(struct link *link, struct slice payload)
-{
-    struct shard_query_result result;
-    if (shard_query_result_decode(payload, &result) != 0) {
-        return KV_ERR_MALFORMED;
-    }
-    take_result(link->server, link->shard, link->number, &result);
-    return 0;
-}
-
-void queries_take_own(struct shard_server *server, const struct shard_query_result *result)
-{
-    take_result(server, server->shared.number, 0, result);
 }
 
 /* ---- asking ---- */
@@ -343,27 +172,62 @@ static struct link *choose_link(const struct shard_server *server, size_t shard)
     return NULL;
 }
 
+/* `link` is NULL for this server's own shard. */
+static void set_step_for(const struct shard_server *server, struct query *query, size_t shard,
+                         const struct link *link)
+{
+    static const uint8_t guess = CHOICE_GUESS_OR_HOLD;
+    const struct slice choice = query->follow_up.at[shard].choice;
+    const bool knows_choices = view_level(server->host.node) >= LEVEL_SEARCH_STUBS &&
+                               (link == NULL || link->level >= LEVEL_SEARCH_STUBS);
+    if (query->cursor != 0) {
+        set_step(query, choice);
+        return;
+    }
+    if (knows_choices && query->takes_choice) {
+        set_step(query, choice.size > 0 ? choice : slice_of(&guess, 1));
+        if (check_command(query) == 0) {
+            return;
+        }
+    }
+    set_step(query, slice_of(NULL, 0));
+}
+
 static void ask(struct shard_server *server, struct query *query, size_t shard)
 {
     const bool is_own = shard == server->shared.number;
-    struct link *link = is_own ? NULL : choose_link(server, shard);
+    const uint64_t holder = query->follow_up.at[shard].member;
+    struct link *link = is_own        ? NULL
+                        : holder != 0 ? held_cursors_link(server, shard, holder)
+                                      : choose_link(server, shard);
     if (!view_is_serving(server->host.node)) {
-        finish(server, query, &(struct result){.reply.status = KV_ERR_STOPPED});
+        query_finish(server, query, &(struct result){.reply.status = KV_ERR_STOPPED});
         return;
     }
     if (server->shared.directory == NULL) { /* The first split was cancelled. */
-        finish(server, query, &(struct result){.reply.status = KV_ERR_BUSY});
+        query_finish(server, query, &(struct result){.reply.status = KV_ERR_BUSY});
         return;
     }
     if (!is_own && (link == NULL || send_buffer_size(&link->out) >= 2 * SEARCH_WINDOW_SIZE)) {
-        retry_shard(server, query, shard,
-                    slice_of_string(link == NULL ? "it is unreachable, or has no leader"
-                                                 : "the connection to it is too slow"));
+        query_retry_shard(
+            server, query, shard,
+            slice_of_string(link != NULL ? "the connection to it is too slow"
+                            : holder != 0
+                                ? "the server that holds its part of the cursor is unreachable"
+                                : "it is unreachable, or has no leader"));
+        return;
+    }
+    set_step_for(server, query, shard, link);
+    if (query->cursor != 0 && check_command(query) != 0) { /* with the user's key rules */
+        query_fail(server, query, "ERR with shards, this cursor needs a lower COUNT");
         return;
     }
     const struct shard_query message = {++server->searches->tag_count, buf_slice(&query->command)};
-    query->replies[shard] = (struct shard_reply){
-        .state = REPLY_AWAITED, .tag = message.tag, .link = is_own ? 0 : link->number};
+    query->replies[shard] =
+        (struct shard_reply){.state = REPLY_AWAITED,
+                             .tag = message.tag,
+                             .link = is_own ? 0 : link->number,
+                             .held = {.shard = shard, .member = is_own ? 0 : link->status.from}};
     if (is_own) {
         query_parts_begin_own(server, &message);
     } else {
@@ -399,7 +263,7 @@ static bool collect(struct shard_server *server, struct query *query)
             ask(server, query, shard);
         } else if (reply->state == REPLY_AWAITED && reply->link != 0 &&
                    links_find(server, reply->link) == NULL) {
-            retry_shard(server, query, shard, slice_of_string("the connection was lost"));
+            query_retry_shard(server, query, shard, slice_of_string("the connection was lost"));
         }
     }
     return is_complete && query->phase == QUERY_COLLECTING;
@@ -410,22 +274,61 @@ static void ask_with_statistics(struct shard_server *server, struct query *query
     enum { OVERHEAD = 16 }; /* for the size of the argument, and for `last` */
     const size_t size_max =
         least(minus(COMMAND_SIZE_MAX, query->original.size + OVERHEAD), VALUE_SIZE_MAX);
-    struct buf statistics = {0};
-    const bool fits = search_parts_add_statistics(&query->parts, size_max, &statistics);
+    const bool fits = search_parts_add_statistics(&query->parts, size_max, &query->statistics);
     forget_replies(server, query);
-    set_step(query, SEARCH_SCORED, buf_slice(&statistics));
+    set_step(query, slice_of(NULL, 0));
     if (fits && check_command(query) == 0) {
         (void)collect(server, query);
     } else {
-        fail_query(server, query,
+        query_fail(server, query,
                    "ERR with shards, this query can be scored for at most %zu terms: make its "
                    "patterns more specific, or use SORTBY or SCORER DISMAX",
                    minus(size_max, STATISTICS_HEADER_SIZE) / STATISTICS_TERM_SIZE);
     }
-    buf_done(&statistics);
 }
 
 /* ---- merging ---- */
+
+/* The merge has opened a cursor, which now owns those that the shards hold. */
+static void continue_as_cursor(struct shard_server *server, struct query *query)
+{
+    struct command aggregate;
+    struct buf arguments = {0};
+    for (size_t shard = 0; shard < query->parts.count; shard++) {
+        query->replies[shard].held.id = 0;
+    }
+    query->cursor = query->follow_up.cursor;
+    query->opens_cursor = true;
+    command_decode_checked(buf_slice(&query->original), &aggregate);
+    const struct command read = command_read_cursor(aggregate, query->cursor, &arguments);
+    buf_clear(&query->command);
+    command_encode(&read, &query->command);
+    buf_move(&query->original, &query->command);
+    buf_done(&arguments);
+    begin_attempt(server, query);
+}
+
+static void take_follow_up(struct shard_server *server, struct query *query, struct slice bytes)
+{
+    const struct follow_up *follow_up = &query->follow_up;
+    buf_clear(&query->follow_up_bytes);
+    buf_append_slice(&query->follow_up_bytes, bytes);
+    CHECK(follow_up_decode(buf_slice(&query->follow_up_bytes), &query->follow_up));
+    if (follow_up->cursor != query->cursor) {
+        continue_as_cursor(server, query);
+        return;
+    }
+    query->phase = QUERY_COLLECTING;
+    query->parts.count = follow_up->count;
+    query->parts.follow_up_count++;
+    for (size_t shard = 0; shard < follow_up->count; shard++) {
+        if (follow_up->at[shard].choice.size > 0) {
+            forget_reply(server, &query->replies[shard]);
+        } else {
+            query->replies[shard].state = REPLY_COMPLETE;
+        }
+    }
+}
 
 static void on_merged(struct caller *caller, const struct request *request,
                       const struct result *result)
@@ -433,12 +336,43 @@ static void on_merged(struct caller *caller, const struct request *request,
     struct shard_server *server = CONTAINER_OF(caller, struct shard_searches, merge_caller)->server;
     struct query *query = CONTAINER_OF(request->search_parts, struct query, parts);
     const int status = result->reply.status;
+    struct remote_values *remote = held_cursors_find(server, query->cursor);
+    struct follow_up follow_up;
     server->searches->merge_count--;
-    if (status == KV_ERR_CONDITION || retry_is_safe(status)) {
-        retry_all(server, query, "this server is catching up with its shard");
+    if (remote != NULL && (status == 0 || status == KV_ERR_REPLY_TOO_LARGE)) {
+        remote_values_forget_fetched(remote); /* After other errors, the command may still run. */
+    }
+    if (status == 0 && follow_up_decode(result->reply.data, &follow_up)) {
+        take_follow_up(server, query, result->reply.data);
+        node_wake(server->host.node);
+    } else if (status == KV_ERR_CONDITION || retry_is_safe(status)) {
+        query_retry_all(server, query, "this server is catching up with its shard");
         node_wake(server->host.node);
     } else {
-        finish(server, query, result);
+        query_finish(server, query, result);
+    }
+}
+
+static bool waits_for_cursor(struct shard_server *server, const struct query *query)
+{
+    LIST_EACH (struct query, first, &server->searches->queries, at) {
+        if (first->cursor == query->cursor && first->phase != QUERY_ENDED) {
+            return first != query;
+        }
+    }
+    return false;
+}
+
+/* FT.CURSOR runs in the state machine, where it may outlive its request. So the cursor takes the
+ * parts. Their memory stays reserved until the query ends. */
+static void give_parts_to_cursor(struct shard_server *server, struct query *query)
+{
+    struct remote_values *remote = held_cursors_find(server, query->cursor);
+    if (remote != NULL && !remote->is_fetched && query->parts.count > 0) {
+        for (size_t shard = 0; shard < query->parts.count; shard++) {
+            buf_move(&remote->fetched[shard], &query->replies[shard].bytes);
+        }
+        remote->is_fetched = true;
     }
 }
 
@@ -446,16 +380,20 @@ static void on_merged(struct caller *caller, const struct request *request,
 static void merge(struct shard_server *server, struct query *query)
 {
     const struct caller *client = query->request.caller;
-    if (server->searches->merge_count == MERGES_MAX) {
+    if (server->searches->merge_count == MERGES_MAX ||
+        (query->cursor != 0 && waits_for_cursor(server, query))) {
         return;
     }
     if (client->takes_replies != NULL && !client->takes_replies(client)) {
         if (!note_setback(server, query)) {
-            fail_query(server, query, "ERR the client does not read its earlier replies");
+            query_fail(server, query, "ERR the client does not read its earlier replies");
         }
         return;
     }
-    set_step(query, SEARCH_MERGE, slice_of(NULL, 0));
+    struct command command;
+    command_decode_checked(buf_slice(&query->original), &command);
+    search_step_encode(command, NULL, &query->command);
+    give_parts_to_cursor(server, query);
     const struct request request = {
         .caller = &server->searches->merge_caller,
         .started_us = io_now_us(server->host.io),
@@ -478,14 +416,18 @@ static void advance(struct shard_server *server, struct query *query)
     if (query->phase != QUERY_COLLECTING || !collect(server, query)) {
         return;
     }
+    if (query->cursor != 0) {
+        merge(server, query);
+        return;
+    }
     const bool has_statistics = query->parts.at[0].has_statistics;
     if (!search_parts_cover_slots(&query->parts) && !MUTATION(search_any_slots)) {
-        retry_all(server, query, "some slots are moving to another shard");
+        query_retry_all(server, query, "some slots are moving to another shard");
     } else if (!search_parts_agree(&query->parts) ||
-               (has_statistics && query->step != SEARCH_FIRST)) {
-        retry_all(server, query, "a change of the index is still spreading to all shards");
+               (has_statistics && (query->statistics.size > 0 || query->follow_up.count > 0))) {
+        query_retry_all(server, query, "a change of the index is still spreading to all shards");
     } else if (query->is_deletion) {
-        finish(server, query, &(struct result){0});
+        query_finish(server, query, &(struct result){0});
     } else if (has_statistics) {
         ask_with_statistics(server, query);
     } else {
@@ -498,6 +440,8 @@ static void free_query(struct query *query)
     list_remove(&query->at);
     buf_done(&query->original);
     buf_done(&query->command);
+    buf_done(&query->statistics);
+    buf_done(&query->follow_up_bytes);
     free(query);
 }
 
@@ -531,12 +475,15 @@ void queries_submit(struct shards *shards, const struct request *request, struct
     struct query *query = memory_new(1, sizeof *query);
     query->request = *request;
     query->is_deletion = decoded.operation == OPERATION_CALL;
+    query->takes_choice = command_takes_choice(&decoded);
+    query->cursor = command_cursor_id(&decoded);
     buf_append_slice(&query->original, command);
     list_push_new(&server->searches->queries, &query->at);
     begin_attempt(server, query);
+    set_step(query, slice_of(NULL, 0));
     const int err = check_command(query);
     if (err != 0) {
-        finish(server, query, &(struct result){.reply.status = err});
+        query_finish(server, query, &(struct result){.reply.status = err});
     } else {
         advance(server, query);
     }
@@ -549,7 +496,7 @@ void queries_stop(struct shard_server *server)
     CHECK(server->searches->merge_count == 0);
     LIST_DRAIN (struct query, query, &server->searches->queries, at) {
         if (query->phase != QUERY_ENDED) {
-            finish(server, query, &(struct result){.reply.status = KV_ERR_STOPPED});
+            query_finish(server, query, &(struct result){.reply.status = KV_ERR_STOPPED});
         }
         free_query(query);
     }

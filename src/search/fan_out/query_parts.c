@@ -7,13 +7,17 @@
  * Any other failure goes to the coordinator, which decides whether to ask again. The parts on a
  * link take turns, a chunk each, so a large one does not delay the others.
  *
+ * The values of a held cursor are frozen, so reading them needs no leader.
+ *
  * The part of a deletion (drops.c) is a write instead, which is safe to repeat.
  */
 #include "search/fan_out/fan_out.h"
 
 #include "base/amounts.h"
+#include "base/feature_level.h"
 #include "base/memory.h"
 #include "base/mutation.h"
+#include "cluster/reads/reads.h"
 #include "search/state/merge/search_parts.h"
 #include "store/commands/check.h"
 
@@ -105,7 +109,7 @@ static void on_executed(struct caller *caller, const struct request *request,
         keep_result(server, part, reply->data);
     } else if (reply->status == KV_ERR_CONDITION) {
         fail_part(server, part, KV_ERR_BUSY, "its users or indexes have another version");
-    } else if (request->is_read &&
+    } else if (request->is_read && request->reads != KVAPP_READS_STALE &&
                retry_after(&part->retry, request, reply->status) == RETRY_AGAIN &&
                part->retry.read_place != request->read_place) {
         part->phase = PART_QUEUED;
@@ -115,12 +119,41 @@ static void on_executed(struct caller *caller, const struct request *request,
     node_wake(server->host.node);
 }
 
+/* The leader cannot hold a cursor, which the coordinator would look for here. During an upgrade, it
+ * may not know choices at all. */
+static void adapt_to_leader(const struct shard_server *server, struct query_part *part)
+{
+    static const uint8_t guess = CHOICE_GUESS;
+    struct command command;
+    command_decode_checked(buf_slice(&part->bytes), &command);
+    if (!command_takes_choice(&command) ||
+        search_step_of((uint64_t)command.last) != SEARCH_CHOSEN) {
+        return;
+    }
+    struct reader arguments = reader_of(command.arguments);
+    struct step_arguments added = search_step_take_arguments(SEARCH_CHOSEN, &arguments);
+    command.arguments.size = arguments.left;
+    if (view_level(server->host.node) < LEVEL_SEARCH_STUBS) {
+        added.choice.size = 0;
+    } else if (choice_kind_of(added.choice) == CHOICE_GUESS_OR_HOLD) {
+        added.choice = slice_of(&guess, 1);
+    }
+    struct buf adapted = {0};
+    search_step_encode(command, &added, &adapted);
+    buf_move(&part->bytes, &adapted);
+}
+
 /* May free the part. */
 static void execute(struct shard_server *server, struct query_part *part)
 {
+    if (part->retry.read_place == READ_AT_LEADER ||
+        (part->retry.read_place == READ_ANYWHERE && reads_need_leader(server->host.node))) {
+        adapt_to_leader(server, part);
+    }
     struct command command;
     command_decode_checked(buf_slice(&part->bytes), &command);
     const bool deletes = command_is_deletion_step(&command);
+    const bool fetches = command_uses_cursor(&command);
     const struct slice user = deletes ? deletion_of(command.arguments).user : slice_of(NULL, 0);
     const struct request request = {
         .caller = &server->searches->part_caller,
@@ -128,8 +161,9 @@ static void execute(struct shard_server *server, struct query_part *part)
         .user = user.size == 0 ? 0 : submit_user(server->host.node, user),
         .started_us = io_now_us(server->host.io),
         .size = (uint32_t)part->bytes.size,
-        .reads = MUTATION(search_stale_parts) ? KVAPP_READS_STALE : KVAPP_READS_LINEARIZABLE,
-        .read_place = deletes ? READ_HERE : part->retry.read_place,
+        .reads =
+            fetches || MUTATION(search_stale_parts) ? KVAPP_READS_STALE : KVAPP_READS_LINEARIZABLE,
+        .read_place = deletes || fetches ? READ_HERE : part->retry.read_place,
         .is_read = !deletes,
         .fails_without_leader = true,
         .has_large_reply = true,
@@ -179,12 +213,17 @@ int query_parts_take_query(struct link *link, struct slice payload)
     if (shard_query_decode(payload, &query) != 0) {
         return KV_ERR_MALFORMED;
     }
+    if (query.command.size == 0 && (query.tag & HELD_CURSOR_TAG) != 0) {
+        held_cursors_abandon(link->server, query.tag & ~HELD_CURSOR_TAG);
+        return 0;
+    }
     if (query.command.size == 0) {
         cancel(link->server, link->number, query.tag);
         return 0;
     }
     if (command_decode(query.command, &command) != 0 || command_check(&command) != 0 ||
-        !(command_searches_all_shards(&command) || command_is_deletion_step(&command))) {
+        !(command_searches_all_shards(&command) || command_is_deletion_step(&command) ||
+          command_uses_cursor(&command))) {
         return KV_ERR_MALFORMED;
     }
     begin(link->server, link->number, &query);

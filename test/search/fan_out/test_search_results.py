@@ -51,10 +51,12 @@ def random_document() -> dict[str, Any]:
     return {name: value for name, value in fields.items() if random.random() < 0.9} or fields
 
 
-def random_write(is_json: bool) -> Request:
+def random_write(is_json: bool, note_size: int) -> Request:
     key, document = f"doc:{random.randrange(400)}", random_document()
     if random.random() < 0.1:
         return ["DEL", key]
+    if "note" in document:
+        document["note"] += "." * random.randint(0, 2 * note_size)
     if is_json:
         return ["JSON.SET", key, "$", json.dumps(document)]
     return ["HSET", key, *(part for name, value in document.items() for part in (
@@ -91,7 +93,8 @@ def random_query() -> tuple[Request, list[str]]:
 
 def random_limit() -> Request:
     return random.choice([[], ["LIMIT", 0, 0], ["LIMIT", 0, 1000],
-                          ["LIMIT", random.randrange(30), random.randint(1, 30)]])
+                          ["LIMIT", random.randrange(30), random.randint(1, 30)],
+                          ["LIMIT", random.randrange(250), random.randint(1, 30)]])
 
 
 def random_search() -> Request:
@@ -110,7 +113,8 @@ def random_sort(names: list[str]) -> Request:
 
 
 def random_steps(names: list[str]) -> Request:
-    steps = random.choice([[], ["LOAD", "*"], ["LOAD", 3, "@title", "@stock", "@__key"]])
+    steps = random.choice([[], ["LOAD", "*"], ["LOAD", 3, "@title", "@stock", "@__key"],
+                           ["LOAD", 2, "@note", "@price"]])
     steps += maybe(0.3, "FILTER", f"exists(@price) && @price > {random.randrange(20)}")
     steps += maybe(0.2, "APPLY", "matched_terms()", "AS", "terms")
     steps += maybe(0.4, *random_sort(names))
@@ -177,7 +181,8 @@ def result_of(connection: resp.Connection, request: Request) -> Any:
     return [reply[0], *read_cursor(connection, reply[1])] if "WITHCURSOR" in request else reply
 
 
-def compare(env: Environment, is_json: bool, make: Callable[[], Request]) -> None:
+def compare(env: Environment, is_json: bool, make: Callable[[], Request],
+            note_size: int = 0) -> None:
     shards, plain = Shards(env).start(), env.cluster(size=1).wait_settled()
     addresses = [shards.await_leader(number).client_address for number in range(3)]
     connections = {version: [resp.Connection(address, protocol=version)
@@ -192,7 +197,7 @@ def compare(env: Environment, is_json: bool, make: Callable[[], Request]) -> Non
             "FT.SYNUPDATE index drinks tea coffee".split()]), [b"OK", b"OK"])
     error_count = 0
     for write_count in 3, 30, 500, 100:  # At first, some shards are empty.
-        writes = [random_write(is_json) for _ in range(write_count)]
+        writes = [random_write(is_json, note_size) for _ in range(write_count)]
         whole.pipeline(writes)
         for number, connection in enumerate(parts):
             connection.pipeline([write for write in writes if shards.owner(write[1]) == number])
@@ -223,6 +228,19 @@ def hybrid_queries_of_hashes_agree(env: Environment) -> None:
 @case(timeout=120)
 def all_queries_of_json_documents_agree(env: Environment) -> None:
     compare(env, True, random_request)
+
+
+def random_cursor() -> Request:
+    """Most of the other aggregations return too few rows for a shard to hold their cursor."""
+    return ["FT.AGGREGATE", "index", "*", "LOAD", *random.choice([["*"], [1, "@note"]]),
+            *random_steps(["title", "price", "stock"]), "WITHCURSOR", "COUNT", 40]
+
+
+@case(timeout=300)
+def all_queries_of_large_documents_agree(env: Environment) -> None:
+    """The shards send most hits without their contents at first."""
+    compare(env, random.random() < 0.5,
+            lambda: random_cursor() if random.random() < 0.2 else random_request(), 20_000)
 
 
 @case(timeout=120)

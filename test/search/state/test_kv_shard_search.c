@@ -180,6 +180,80 @@ static void results_and_scores_leave_out_moved_documents(void **state)
     stores_done(stores);
 }
 
+static void ask_with_choice(struct driver *driver, struct command command, struct slice choice,
+                            struct buf *reply, struct search_part *ret_part)
+{
+    struct buf encoded = {0};
+    search_step_encode(command, &(struct step_arguments){.choice = choice}, &encoded);
+    command_decode_checked(buf_slice(&encoded), &command);
+    assert_int_equal(execute(driver, command, (enum search_step)SEARCH_CHOSEN, NULL, reply), 0);
+    assert_true(search_part_decode(buf_slice(reply), ret_part));
+    buf_done(&encoded);
+}
+
+/* Begins with only stubs, and then adds documents before the page. Returns the number of
+ * follow-ups. */
+static unsigned merge_shifted_page(const char *name, const char *line, unsigned added_count)
+{
+    static const uint8_t no_hits[] = {CHOICE_POSITIONS, 0, 0, 0, 0};
+    struct driver stores[STORES];
+    struct buf replies[STORES] = {0};
+    struct buf arguments = {0};
+    struct buf merged = {0};
+    struct search_parts parts = {.count = 2};
+    stores_init(stores);
+    end_split(&stores[PARENT], "release");
+    end_split(&stores[CHILD], "own");
+    struct command command = command_of(number_of(name), line, &arguments);
+    command.operation = OPERATION_READ_CALL;
+    for (size_t i = 0; i < parts.count; i++) {
+        ask_with_choice(&stores[i], command, slice_of(no_hits, sizeof no_hits), &replies[i],
+                        &parts.at[i]);
+    }
+    for (unsigned number = 0; number < added_count; number++) {
+        char words[32];
+        (void)snprintf(words, sizeof words, "{doc}%u n -1", number);
+        (void)run(&stores[key_slot(text("doc")) < SLOTS / 2 ? PARENT : CHILD], number_of("hset"),
+                  words);
+        (void)run(&stores[WHOLE], number_of("hset"), words);
+    }
+    for (struct follow_up follow_up;; parts.follow_up_count++) {
+        assert_int_equal(execute(&stores[CHILD], command, SEARCH_MERGE, &parts, &merged), 0);
+        if (!follow_up_decode(buf_slice(&merged), &follow_up)) {
+            break;
+        }
+        for (size_t i = 0; i < parts.count; i++) {
+            if (follow_up.at[i].choice.size > 0) {
+                ask_with_choice(&stores[i], command, follow_up.at[i].choice, &replies[i],
+                                &parts.at[i]);
+            }
+        }
+    }
+    assert_int_equal(execute(&stores[WHOLE], command, SEARCH_WHOLE, NULL, &replies[WHOLE]), 0);
+    assert_true(slice_equal(buf_slice(&merged), buf_slice(&replies[WHOLE])));
+    for (size_t i = 0; i < STORES; i++) {
+        buf_done(&replies[i]);
+    }
+    buf_done(&arguments);
+    buf_done(&merged);
+    stores_done(stores);
+    return parts.follow_up_count;
+}
+
+static void a_page_that_shifts_between_rounds_is_that_of_the_later_state(void **state)
+{
+    static const char *const queries[][2] = {
+        {"ft.search", "i * SORTBY n LIMIT 40 10"},
+        {"ft.aggregate", "i * LOAD * SORTBY 1 @n LIMIT 40 10"},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof queries / sizeof queries[0]; i++) {
+        assert_int_equal(merge_shifted_page(queries[i][0], queries[i][1], 0), 1);
+        assert_int_equal(merge_shifted_page(queries[i][0], queries[i][1], 1), 1);
+        assert_true(merge_shifted_page(queries[i][0], queries[i][1], 30) > 1);
+    }
+}
+
 static void parts_from_both_sides_of_a_split_do_not_cover_the_slots(void **state)
 {
     struct driver stores[STORES];
@@ -267,6 +341,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(results_and_scores_leave_out_moved_documents),
+        cmocka_unit_test(a_page_that_shifts_between_rounds_is_that_of_the_later_state),
         cmocka_unit_test(parts_from_both_sides_of_a_split_do_not_cover_the_slots),
         cmocka_unit_test(each_shard_deletes_only_its_own_documents),
         cmocka_unit_test(a_delayed_deletion_spares_the_documents_of_a_new_index),

@@ -56,9 +56,14 @@ static bool add_formula_step(struct aggregation *aggregation, const struct plann
         !search_spend(aggregation->search, WORK_KEY * size)) {
         return false;
     }
+    /* All rows that the shards send have passed such a filter. */
+    const bool is_shard_filter = planned->kind == PLANNED_FILTER && aggregation->shards_run_steps &&
+                                 aggregation->shard_end == NULL;
+    aggregation->adds_shard_filter = is_shard_filter;
     step->formula = formula_parse(&scope.scope, planned->text);
-    if (step->formula == NULL) {
-        return false;
+    aggregation->adds_shard_filter = false;
+    if (step->formula == NULL || (is_shard_filter && aggregation->search->merge != NULL)) {
+        return step->formula != NULL;
     }
     step->step.on_row = planned->kind == PLANNED_APPLY ? on_apply : on_filter;
     aggregation_add_step(aggregation, &step->step);
@@ -244,9 +249,12 @@ bool aggregation_run(struct search *search, const struct query *query,
     aggregation.query = query;
     aggregation.hybrid = plan->hybrid;
     aggregation.form = plan->options.dialect >= 3 ? SOURCE_ALL : SOURCE_FIRST;
+    aggregation.shards_run_steps =
+        plan->hybrid == NULL && query->nearest == NULL &&
+        !(plan->options.shows_scores && query->scorer == SCORER_BM25STD_NORM);
     const bool is_valid = add_steps(&aggregation, plan);
     if (is_valid && search->part != NULL) {
-        shard_rows_send(&aggregation, plan);
+        shard_rows_send(&aggregation, plan, &result->layout);
     } else if (is_valid) {
         result_step_add(&aggregation, result, plan->has_cursor ? UINT64_MAX : search->store->room);
         if (search->merge != NULL) {

@@ -25,13 +25,16 @@ struct aggregate_result {
 
 /* These fail as the functions of search.h do. The caller frees the result in either case. For
  * FT.HYBRID, search_fuse has found the hits, and `query` is the text query. A shard puts its part
- * instead, and leaves the result empty. */
+ * instead. Its result has only a layout, if it must hold a cursor for the coordinator. */
 bool aggregation_run(struct search *search, const struct query *query,
                      const struct aggregate_plan *plan, struct aggregate_result *result);
 
-/* Returns the next `count` rows of a cursor that has stubs. */
+/* Returns the next `count` rows of a cursor that has stubs. If shards hold their values, those must
+ * have been fetched: the follow-up below asks for them, and each shard replies with a part. */
 bool aggregation_complete(struct search *search, const struct cursor *cursor, uint64_t count,
                           struct aggregate_result *result);
+void aggregation_put_follow_up(struct search *search, const struct cursor *cursor, uint64_t count);
+void aggregation_put_held(struct search *search, const struct cursor *cursor, struct reader ranks);
 
 static inline void aggregate_result_done(struct aggregate_result *result)
 {

@@ -300,6 +300,10 @@ bool column_use(struct aggregation *aggregation, struct slice name, enum implici
     }
     if (column_find(aggregation, name, &column) ||
         (!aggregation->is_grouped && add_implicit(aggregation, name, implicit))) {
+        enum column_need *need = &aggregation->columns[column].need;
+        if (!aggregation->adds_shard_filter && *need != NEEDED_BEFORE_PAGE) {
+            *need = aggregation->shard_end == NULL ? NEEDED_BEFORE_PAGE : NEEDED_AFTER_PAGE;
+        }
         column_load(aggregation, column);
         *ret_column = column;
         return true;

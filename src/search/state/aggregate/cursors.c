@@ -93,6 +93,7 @@ struct cursors {
     uint64_t memory_max;
     bool has_script; /* Some cursors have `is_of_script`. */
     struct elements_garbage garbage;
+    struct buf released; /* struct held_cursor */
 };
 
 struct cursors *cursors_new(uint64_t seed)
@@ -111,6 +112,7 @@ void cursors_free(struct cursors *cursors)
     CHECK(cursors_free_step(cursors, SIZE_MAX));
     free(cursors->garbage.nodes);
     free(cursors->open);
+    buf_done(&cursors->released);
     free(cursors);
 }
 
@@ -119,9 +121,11 @@ void cursors_step(struct cursors *cursors, uint64_t now_ms, uint64_t memory_max)
     cursors->memory_max = memory_max;
     for (size_t i = cursors->count; i-- > 0;) {
         struct cursor *cursor = cursors->open[i];
+        const bool waits = cursor->remote != NULL && cursor->remote->is_in_use;
         if (cursor->used_ms == 0) {
             cursor->used_ms = now_ms;
-        } else if (minus(now_ms, cursor->used_ms) > cursor->idle_ms_max) {
+        } else if (minus(now_ms, cursor->used_ms) >
+                   cursor->idle_ms_max + (waits ? CURSOR_SLACK_MS : 0)) {
             cursors_close(cursors, cursor);
         }
     }
@@ -130,7 +134,7 @@ void cursors_step(struct cursors *cursors, uint64_t now_ms, uint64_t memory_max)
 void cursors_close_frozen(struct cursors *cursors)
 {
     for (size_t i = cursors->count; i-- > 0;) {
-        if (cursors->open[i]->layout.size > 0) {
+        if (cursors->open[i]->layout.size > 0 && cursors->open[i]->remote == NULL) {
             cursors_close(cursors, cursors->open[i]);
         }
     }
@@ -171,7 +175,7 @@ uint64_t cursors_memory(const struct cursors *cursors)
     for (size_t i = 0; i < cursors->count; i++) {
         const struct cursor *cursor = cursors->open[i];
         memory += sizeof *cursor + cursor->index_name.capacity + cursor->rows.memory +
-                  cursor->layout.capacity;
+                  cursor->layout.capacity + (cursor->remote == NULL ? 0 : sizeof *cursor->remote);
     }
     return memory;
 }
@@ -257,5 +261,50 @@ void cursors_close(struct cursors *cursors, struct cursor *cursor)
     row_queue_done(&cursor->rows);
     buf_done(&cursor->layout);
     elements_drop(cursor->frozen.database.items.elements.root, &cursors->garbage);
+    if (cursor->remote != NULL) {
+        buf_append_slice(&cursors->released,
+                         slice_of(cursor->remote->held, sizeof cursor->remote->held));
+        remote_values_forget_fetched(cursor->remote);
+        free(cursor->remote);
+    }
     free(cursor);
+}
+
+/* ---- cursors across shards ---- */
+
+struct remote_values *cursors_find_remote(const struct cursors *cursors, uint64_t id)
+{
+    const struct cursor *cursor = find(cursors, id);
+    return cursor == NULL ? NULL : cursor->remote;
+}
+
+void cursors_abandon(struct cursors *cursors, uint64_t id)
+{
+    struct cursor *cursor = find(cursors, id);
+    if (cursor != NULL) {
+        cursor->idle_ms_max = 0;
+        cursor->used_ms = 1;
+        if (cursor->remote != NULL) {
+            cursor->remote->is_in_use = false;
+        }
+    }
+}
+
+bool cursors_take_released(struct cursors *cursors, struct held_cursor *ret_held)
+{
+    struct buf *released = &cursors->released;
+    if (released->size == 0) {
+        return false;
+    }
+    released->size -= sizeof *ret_held;
+    memcpy(ret_held, released->data + released->size, sizeof *ret_held);
+    return true;
+}
+
+void remote_values_forget_fetched(struct remote_values *remote)
+{
+    for (size_t shard = 0; shard < SHARDS_MAX; shard++) {
+        buf_done(&remote->fetched[shard]);
+    }
+    remote->is_fetched = false;
 }

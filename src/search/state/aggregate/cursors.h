@@ -4,6 +4,7 @@
 #define SEARCH_STATE_AGGREGATE_CURSORS_H
 
 #include "base/bytes.h"
+#include "base/limits.h"
 #include "search/state/error.h"
 #include "store/values/map.h"
 
@@ -66,9 +67,30 @@ size_t cursors_count(const struct cursors *cursors, struct slice index_name);
 
 enum { CURSORS_MAX = 1024, CURSOR_IDLE_MS_MAX = 300 * 1000, CURSOR_COUNT_DEFAULT = 1000 };
 
+/* How much longer a cursor may be idle while it waits for another server. */
+enum { CURSOR_SLACK_MS = 60 * 1000 };
+
 struct frozen_keys {
     struct database database;
     uint64_t time_ms; /* with which expiries are compared */
+};
+
+/* A cursor that a member of a shard holds for the stubs of this server's cursor. */
+struct held_cursor {
+    uint64_t shard;
+    uint64_t member; /* 0: this server */
+    uint64_t id;     /* 0: there is none */
+};
+
+/* Where the stubs of a cursor across shards have their values. */
+struct remote_values {
+    struct held_cursor held[SHARDS_MAX];
+    struct buf fetched[SHARDS_MAX]; /* the shards' parts for the next rows */
+    bool is_fetched;
+    bool is_in_use;       /* A reply is being prepared, which takes several commands. */
+    uint64_t asked_count; /* of those rows */
+    bool is_unread;       /* The next reply is that of FT.AGGREGATE, */
+    uint64_t total;       /* with this total. */
 };
 
 struct cursor {
@@ -79,6 +101,8 @@ struct cursor {
     uint64_t idle_ms_max;
     uint64_t used_ms;  /* 0 until the next step, since a long command is not idle time */
     bool is_of_script; /* that is still running */
+    bool is_held;      /* for a coordinator. It has no rows, and clients cannot use it. */
+    struct remote_values *remote; /* NULL: `frozen` has the values of its stubs */
     struct row_queue rows;
     struct buf layout;         /* of its stubs; empty: it has none, */
     struct frozen_keys frozen; /* and no database either */
@@ -101,5 +125,19 @@ void cursors_end_script(struct cursors *cursors, bool runs_again);
 struct cursor *cursors_use(struct cursors *cursors, struct slice index_name, uint64_t id);
 
 void cursors_close(struct cursors *cursors, struct cursor *cursor);
+
+/* ---- cursors across shards. These functions may be called while FT.CURSOR is paused. ---- */
+
+/* Returns NULL unless there is such a cursor, and shards hold its values. */
+struct remote_values *cursors_find_remote(const struct cursors *cursors, uint64_t id);
+
+/* Lets the next step close the cursor, if it exists. */
+void cursors_abandon(struct cursors *cursors, uint64_t id);
+
+/* Returns the next held cursor that is no longer needed since its coordinator's was closed. */
+bool cursors_take_released(struct cursors *cursors, struct held_cursor *ret_held);
+
+/* Call it only when no FT.CURSOR is reading them. */
+void remote_values_forget_fetched(struct remote_values *remote);
 
 #endif

@@ -1,6 +1,7 @@
 /* The last step encodes each row as a value of a reply. Only here does LOAD * read all fields. */
 #include "search/state/aggregate/step.h"
 
+#include "search/state/merge/merge.h"
 #include "store/encoding/reply_value.h"
 
 enum { HEADER_SIZE = 5, WORK_FORMAT = 200 };
@@ -107,6 +108,9 @@ static bool on_row(struct row_step *step, struct aggregation *aggregation)
     struct result_step *result = CONTAINER_OF(step, struct result_step, step);
     struct aggregate_result *out = result->out;
     buf_clear(&result->row);
+    if (aggregation->stub_use == STUBS_OF_CURSOR) {
+        aggregation->makes_stubs = aggregation->search->merge->hits[aggregation->hit]->is_stub;
+    }
     if (aggregation->makes_stubs && out->layout.size == 0) {
         row_stubs_put_layout(aggregation, &out->layout);
     }

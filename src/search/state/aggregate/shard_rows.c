@@ -9,6 +9,9 @@
  *     payload of a hit    the datum of each loader that reads the document
  *                         │ with LOAD *, for each field: its name and its value, as strings
  *
+ * A stub has only the values that the coordinator needs to select the page, or to compute the
+ * columns of a cursor. The others are absent.
+ *
  * A shard cannot know which of its hits a KNN or FT.HYBRID will keep, or their normalized scores.
  * It then sends them all. The functions are declared in step.h.
  */
@@ -18,29 +21,73 @@
 #include "search/state/execution/plan.h"
 #include "search/state/merge/merge.h"
 
-/* Whether a shard's steps see each row as the coordinator's will. */
-static bool shards_run_steps(const struct aggregation *aggregation,
-                             const struct aggregate_plan *plan)
+#include <math.h>
+
+/* A shard holds a cursor only if its part would be larger than this. */
+enum { COPIED_SIZE_MAX = LIMIT(1024 * 1024, 64) };
+
+/* Returns the first step that needs all rows, or NULL. */
+static const struct planned_step *find_shard_end(const struct aggregate_plan *plan)
 {
-    const struct query *query = aggregation->query;
-    return plan->hybrid == NULL && query->nearest == NULL &&
-           !(plan->options.shows_scores && query->scorer == SCORER_BM25STD_NORM);
+    const struct planned_step *step = plan->steps;
+    while (step != NULL && step->kind != PLANNED_PAGE && step->kind != PLANNED_GROUP) {
+        step = step->next;
+    }
+    return step;
 }
 
 /* Returns the GROUPBY whose groups the shards send, or NULL. */
 static struct row_step *find_sent_groups(const struct aggregation *aggregation,
                                          const struct aggregate_plan *plan)
 {
-    if (!shards_run_steps(aggregation, plan) || aggregation->shard_end == NULL) {
-        return NULL;
+    const struct planned_step *end = find_shard_end(plan);
+    const bool sends_groups = aggregation->shards_run_steps && end != NULL &&
+                              end->kind == PLANNED_GROUP &&
+                              group_step_can_combine(*aggregation->shard_end);
+    return sends_groups ? *aggregation->shard_end : NULL;
+}
+
+/* ---- stubs ---- */
+
+/* Returns the SORTBY or LIMIT that selects the hits of the result. Without one, only a KNN or the
+ * windows of FT.HYBRID may select them, before the first step. */
+static const struct planned_step *find_page(const struct aggregate_plan *plan)
+{
+    const struct planned_step *end = find_shard_end(plan);
+    return end != NULL && end->kind == PLANNED_PAGE ? end : NULL;
+}
+
+static bool stub_omits(const struct aggregation *aggregation, struct row_step *loader,
+                       enum stub_use use, const struct planned_step *page)
+{
+    const struct row_column *column = &aggregation->columns[loader_column(loader)];
+    return use == STUBS_OF_CURSOR ? column->need == NEEDED_BY_RESULT && column->path.size > 0
+                                  : column->need != NEEDED_BEFORE_PAGE || page == NULL;
+}
+
+static bool stubs_are_smaller(const struct aggregation *aggregation, enum stub_use use,
+                              const struct planned_step *page)
+{
+    bool omits = aggregation->loads_all;
+    for (struct row_step *step = aggregation->steps; !omits && step != NULL; step = step->next) {
+        omits = loader_reads_document(step) && stub_omits(aggregation, step, use, page);
     }
-    for (const struct planned_step *step = plan->steps; step->kind != PLANNED_PAGE;
-         step = step->next) {
-        if (step->kind == PLANNED_GROUP) {
-            return group_step_can_combine(*aggregation->shard_end) ? *aggregation->shard_end : NULL;
-        }
+    return omits;
+}
+
+/* Call it once all loaders are in the pipeline. The shards and the coordinator must agree. */
+static enum stub_use choose_stub_use(const struct aggregation *aggregation,
+                                     const struct aggregate_plan *plan)
+{
+    const struct planned_step *page = find_page(plan);
+    if (plan->has_cursor && !aggregation->is_grouped &&
+        stubs_are_smaller(aggregation, STUBS_OF_CURSOR, page)) {
+        return STUBS_OF_CURSOR;
     }
-    return NULL;
+    const bool selects =
+        page != NULL || plan->hybrid != NULL || aggregation->query->nearest != NULL;
+    return selects && stubs_are_smaller(aggregation, STUBS_OF_PAGE, page) ? STUBS_OF_PAGE
+                                                                          : STUBS_UNUSED;
 }
 
 /* ---- a shard ---- */
@@ -49,6 +96,9 @@ struct send_step {
     struct row_step step;
     struct row_step **loaders;
     size_t loader_count;
+    const struct planned_step *page; /* or NULL */
+    size_t sent_count;
+    bool has_stubs;
 };
 
 bool part_append_datum(struct search *search, const struct datum *datum)
@@ -72,6 +122,10 @@ static bool on_field(void *context, struct slice name, struct slice text)
 static struct shard_hit describe_hit(const struct aggregation *aggregation)
 {
     const struct search *search = aggregation->search;
+    if (aggregation->query == NULL) { /* It is read from a held cursor. */
+        return (struct shard_hit){
+            .key = search_hit_key(search, aggregation->hit), .score = NAN, .distance = NAN};
+    }
     if (aggregation->hybrid == NULL) {
         return part_describe_hit(search, aggregation->hit);
     }
@@ -82,26 +136,50 @@ static struct shard_hit describe_hit(const struct aggregation *aggregation)
     };
 }
 
+static bool sends_stub(const struct send_step *send, const struct aggregation *aggregation)
+{
+    const struct search *search = aggregation->search;
+    if (aggregation->stub_use == STUBS_OF_CURSOR) {
+        return choice_kind_of(search->part->choice) == CHOICE_GUESS_OR_HOLD &&
+               search->store->page.size >= PART_HEADER_SIZE + COPIED_SIZE_MAX &&
+               row_stubs_are_useful(aggregation);
+    }
+    const struct planned_step *page = send->page;
+    return aggregation->stub_use == STUBS_OF_PAGE &&
+           !part_is_chosen(search, send->sent_count, page == NULL ? 0 : page->offset,
+                           page == NULL ? search->hit_count : page->count);
+}
+
 static bool on_send(struct row_step *step, struct aggregation *aggregation)
 {
-    const struct send_step *send = CONTAINER_OF(step, struct send_step, step);
+    static const struct datum absent = {.kind = DATUM_ABSENT};
+    struct send_step *send = CONTAINER_OF(step, struct send_step, step);
     struct search *search = aggregation->search;
-    const struct shard_hit hit = describe_hit(aggregation);
+    struct shard_hit hit = describe_hit(aggregation);
+    hit.is_stub = sends_stub(send, aggregation);
+    if (hit.is_stub && aggregation->stub_use == STUBS_OF_CURSOR) {
+        hit.key_rank = row_stub_rank(aggregation);
+    }
+    send->sent_count++;
+    send->has_stubs |= hit.is_stub;
     const size_t mark = part_begin_hit(search, &hit);
     bool continues = true;
     for (size_t i = 0; continues && i < send->loader_count; i++) {
         struct row_step *loader = send->loaders[i];
-        continues = loader->on_row(loader, aggregation) &&
-                    part_append_datum(search, &aggregation->row[loader_column(loader)]);
+        continues =
+            hit.is_stub && stub_omits(aggregation, loader, aggregation->stub_use, send->page)
+                ? part_append_datum(search, &absent)
+                : loader->on_row(loader, aggregation) &&
+                      part_append_datum(search, &aggregation->row[loader_column(loader)]);
     }
-    if (continues && aggregation->loads_all && aggregation_open_hit(aggregation)) {
+    if (continues && !hit.is_stub && aggregation->loads_all && aggregation_open_hit(aggregation)) {
         source_each_field(&search->source, search->schema, aggregation->form, on_field, search);
     }
     (void)part_end_hit(search, mark);
     return false;
 }
 
-static struct send_step *new_send_step(struct aggregation *aggregation)
+struct row_step *shard_rows_new_sender(struct aggregation *aggregation)
 {
     size_t count = 0;
     for (struct row_step *step = aggregation->steps; step != NULL; step = step->next) {
@@ -118,13 +196,14 @@ static struct send_step *new_send_step(struct aggregation *aggregation)
             loaders[send->loader_count++] = step;
         }
     }
-    return send;
+    return &send->step;
 }
 
-void shard_rows_send(struct aggregation *aggregation, const struct aggregate_plan *plan)
+void shard_rows_send(struct aggregation *aggregation, const struct aggregate_plan *plan,
+                     struct buf *layout)
 {
     struct search *search = aggregation->search;
-    const bool runs_steps = shards_run_steps(aggregation, plan);
+    const bool runs_steps = aggregation->shards_run_steps;
     struct row_step *groups = find_sent_groups(aggregation, plan);
     struct row_step **end = !runs_steps                      ? &aggregation->steps
                             : aggregation->shard_end != NULL ? aggregation->shard_end
@@ -139,15 +218,21 @@ void shard_rows_send(struct aggregation *aggregation, const struct aggregate_pla
         }
         return;
     }
-    struct send_step *send = new_send_step(aggregation);
-    if (send == NULL) {
+    struct row_step *sender = shard_rows_new_sender(aggregation);
+    if (sender == NULL) {
         return;
     }
+    struct send_step *send = CONTAINER_OF(sender, struct send_step, step);
+    aggregation->stub_use = choose_stub_use(aggregation, plan);
+    send->page = find_page(plan);
     send->step.next = *end;
     *end = &send->step;
     if (aggregation_pass_hits(aggregation, plan, runs_steps)) {
         aggregation_yield_rows(aggregation, &send->step);
         search->total = aggregation->total;
+    }
+    if (send->has_stubs && aggregation->stub_use == STUBS_OF_CURSOR) {
+        row_stubs_put_layout(aggregation, layout);
     }
 }
 
@@ -193,14 +278,39 @@ void shard_rows_each_field(struct aggregation *aggregation, source_field_functio
     }
 }
 
-void shard_rows_merge(struct aggregation *aggregation, const struct aggregate_plan *plan)
+void shard_rows_use_payloads(struct aggregation *aggregation)
 {
-    struct search *search = aggregation->search;
-    struct row_step *groups = find_sent_groups(aggregation, plan);
     for (struct row_step *step = aggregation->steps; step != NULL; step = step->next) {
         if (loader_reads_document(step)) {
             loader_use_payload(step, aggregation->merged_loader_count++);
         }
+    }
+}
+
+static bool on_selected(struct row_step *, struct aggregation *aggregation)
+{
+    return merge_want(aggregation->search, aggregation->hit);
+}
+
+static bool on_selection_end(struct row_step *, struct aggregation *aggregation)
+{
+    (void)merge_has_contents(aggregation->search);
+    return false;
+}
+
+void shard_rows_merge(struct aggregation *aggregation, const struct aggregate_plan *plan)
+{
+    struct search *search = aggregation->search;
+    struct row_step *groups = find_sent_groups(aggregation, plan);
+    aggregation->stub_use = choose_stub_use(aggregation, plan);
+    shard_rows_use_payloads(aggregation);
+    if (aggregation->stub_use == STUBS_OF_PAGE) { /* No stub may get past the selection. */
+        struct row_step **link =
+            find_page(plan) != NULL ? aggregation->shard_end : &aggregation->steps;
+        struct row_step *gate = arena_new(&aggregation->arena, 1, sizeof *gate);
+        *gate =
+            (struct row_step){.on_row = on_selected, .on_yield = on_selection_end, .next = *link};
+        *link = gate;
     }
     bool continues;
     if (groups == NULL) {

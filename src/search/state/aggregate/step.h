@@ -27,7 +27,12 @@ struct row_column {
     struct row_step *loader;
     struct slice path; /* from which the value can be read again; empty: it cannot */
     bool is_hidden;
+    /* When the coordinator of a search across shards first needs the value. */
+    enum column_need { NEEDED_BY_RESULT, NEEDED_AFTER_PAGE, NEEDED_BEFORE_PAGE } need;
 };
+
+/* What the stubs of shards are for: search/state/merge/search_parts.h. */
+enum stub_use { STUBS_UNUSED, STUBS_OF_PAGE, STUBS_OF_CURSOR };
 
 /* How far the coordinator has read the payload of a hit. */
 struct merged_row {
@@ -56,6 +61,9 @@ struct aggregation {
 
     /* With shards: */
     struct row_step **shard_end; /* the link to the first GROUPBY, or after the first LIMIT */
+    bool shards_run_steps;       /* Up to there, they see each row as the coordinator will. */
+    bool adds_shard_filter;      /* The FILTER that is being added runs only at the shards. */
+    enum stub_use stub_use;
     size_t merged_loader_count;
     struct merged_row merged_row;
 
@@ -168,9 +176,17 @@ bool group_step_combine(struct row_step *step, struct aggregation *aggregation,
 
 /* ---- shard_rows.c ---- */
 
-/* These run the pipeline for a shard's part, and for the merge. Only the latter has a result. */
-void shard_rows_send(struct aggregation *aggregation, const struct aggregate_plan *plan);
+/* These run the pipeline for a shard's part, and for the merge. Only the latter has a result. A
+ * part with stubs for a cursor has a `layout`. */
+void shard_rows_send(struct aggregation *aggregation, const struct aggregate_plan *plan,
+                     struct buf *layout);
 void shard_rows_merge(struct aggregation *aggregation, const struct aggregate_plan *plan);
+
+/* Returns a step that sends each row as a hit, with the values of all loaders; or NULL. */
+struct row_step *shard_rows_new_sender(struct aggregation *aggregation);
+
+/* Makes all loaders read from the payload of the current hit. */
+void shard_rows_use_payloads(struct aggregation *aggregation);
 
 /* These read the payload of the current hit: a loader's value, or the fields for LOAD *. */
 bool shard_rows_load(struct aggregation *aggregation, size_t position, struct datum *ret_datum);
@@ -183,6 +199,9 @@ bool merge_take_datum(struct search *search, struct reader *payload, struct datu
 /* ---- row_stubs.c ---- */
 
 enum { ROW_STUB = UINT8_MAX }; /* No reply value begins with it. */
+
+/* Returns the rank of the current hit's key. */
+uint32_t row_stub_rank(struct aggregation *aggregation);
 
 bool row_stubs_are_useful(const struct aggregation *aggregation);
 void row_stubs_put_layout(const struct aggregation *aggregation, struct buf *layout);

@@ -3,18 +3,23 @@
  * cursor opens or advances only once its reply is complete. Scripts and transactions may also be
  * executed again, and on another server, so they cannot read cursors.
  */
+#include "base/amounts.h"
 #include "base/hash.h"
+#include "base/memory.h"
 #include "base/pause.h"
 #include "search/state/aggregate/aggregation.h"
 #include "search/state/aggregate/datum.h"
 #include "search/state/aggregate/hybrid_request.h"
 #include "search/state/ft_commands/answers.h"
 #include "search/state/index/engine.h"
+#include "search/state/merge/merge.h"
 #include "search/state/results/reply_pairs.h"
 #include "store/commands/arguments.h"
 #include "store/commands/call.h"
 
 #include <inttypes.h>
+
+enum { FETCHED_ROWS_MAX = VALUE_SIZE_MAX / 8 }; /* so that their ranks fit into an argument */
 
 /* Some rows from the front of a queue. */
 struct row_page {
@@ -118,7 +123,9 @@ static struct cursor *new_cursor(struct search *search, const struct aggregate_p
     cursor->coverage = coverage_of(search->schema);
     cursor->count = plan->cursor_count;
     cursor->idle_ms_max = plan->idle_ms_max;
-    if (result->layout.size > 0) {
+    if (result->layout.size > 0 && search->merge != NULL) {
+        buf_move(&cursor->layout, &result->layout);
+    } else if (result->layout.size > 0) {
         cursor_freeze(cursor, &result->layout, &store->map);
     }
     if (store->notes != NULL && store->hold == NULL) {
@@ -143,6 +150,39 @@ static void open_cursor(struct search *search, const struct aggregate_plan *plan
     reply_put_integer(&store->page, cursor == NULL ? 0 : (int64_t)cursor->id);
 }
 
+/* A shard keeps the database from which it has sent stubs. */
+static void hold_cursor(struct search *search, const struct aggregate_plan *plan,
+                        struct aggregate_result *result)
+{
+    struct cursor *cursor =
+        has_room(search, sizeof(uint64_t)) ? new_cursor(search, plan, result) : NULL;
+    if (cursor != NULL) {
+        cursor->is_held = true;
+        cursor->idle_ms_max = CURSOR_SLACK_MS; /* The first fetch follows immediately. */
+        search->part->header.cursor = cursor->id;
+    }
+}
+
+/* Even the first rows may be stubs, so the coordinator continues with FT.CURSOR READ. */
+static void open_remote_cursor(struct search *search, const struct aggregate_plan *plan,
+                               struct aggregate_result *result)
+{
+    const struct search_parts *parts = search->merge->parts;
+    struct cursor *cursor = new_cursor(search, plan, result);
+    if (cursor == NULL) {
+        return;
+    }
+    cursor->remote = memory_new(1, sizeof *cursor->remote);
+    cursor->remote->is_unread = true;
+    cursor->remote->is_in_use = true;
+    cursor->remote->total = result->total;
+    for (size_t shard = 0; shard < parts->count; shard++) {
+        cursor->remote->held[shard] =
+            (struct held_cursor){shard, parts->at[shard].member, parts->at[shard].cursor};
+    }
+    follow_up_encode(&(struct follow_up){.cursor = cursor->id}, &search->store->page);
+}
+
 void answer_aggregate(struct search *search, struct reader *arguments)
 {
     const struct slice text = reader_sized(arguments);
@@ -155,9 +195,14 @@ void answer_aggregate(struct search *search, struct reader *arguments)
         result.whole_count = search->merge == NULL ? plan.cursor_count : 0;
         result.whole_memory =
             plan.has_cursor ? cursors_copy_room(search->store->search->cursors) : 0;
-        const bool has_rows =
-            aggregation_run(search, &query, &plan, &result) && search->part == NULL;
-        if (has_rows && plan.has_cursor) {
+        const bool is_done = aggregation_run(search, &query, &plan, &result);
+        const bool has_rows = is_done && search->part == NULL;
+        const bool has_stubs = is_done && result.layout.size > 0;
+        if (has_stubs && search->part != NULL) {
+            hold_cursor(search, &plan, &result);
+        } else if (has_stubs && search->merge != NULL) {
+            open_remote_cursor(search, &plan, &result);
+        } else if (has_rows && plan.has_cursor) {
             open_cursor(search, &plan, &result);
         } else if (has_rows) {
             (void)put_rows(search, &result.rows, page_of(&result.rows, UINT64_MAX).count,
@@ -277,13 +322,23 @@ static void execute_hybrid(struct store *store, struct reader *arguments, struct
 static void read_cursor(struct search *search, struct cursor *cursor, uint64_t count)
 {
     struct store *store = search->store;
+    struct remote_values *remote = cursor->remote;
+    count = remote == NULL ? count : least(count, FETCHED_ROWS_MAX);
     const struct row_page page = page_of(&cursor->rows, count);
+    if (remote != NULL && !(remote->is_fetched && remote->asked_count == page.count)) {
+        remote_values_forget_fetched(remote);
+        remote->asked_count = page.count;
+        remote->is_in_use = true;
+        aggregation_put_follow_up(search, cursor, page.count);
+        return;
+    }
+    const uint64_t total = remote != NULL && remote->is_unread ? remote->total : page.count;
     const bool has_stubs = cursor->layout.size > 0;
     struct aggregate_result whole = {0};
     reply_put_many(&store->page, VALUE_ARRAY, 2);
     const bool is_put =
         (!has_stubs || aggregation_complete(search, cursor, page.count, &whole)) &&
-        put_rows(search, has_stubs ? &whole.rows : &cursor->rows, page.count, page.count);
+        put_rows(search, has_stubs ? &whole.rows : &cursor->rows, page.count, total);
     aggregate_result_done(&whole);
     if (!is_put) {
         return;
@@ -291,12 +346,45 @@ static void read_cursor(struct search *search, struct cursor *cursor, uint64_t c
     reply_put_integer(&store->page, page.count < count ? 0 : (int64_t)cursor->id);
     row_queue_consume(&cursor->rows, page.position);
     cursor->count = count;
+    if (remote != NULL) {
+        remote->is_unread = false;
+        remote->is_in_use = false;
+        remote_values_forget_fetched(remote);
+    }
     if (page.count < count) {
         cursors_close(store->search->cursors, cursor);
     }
 }
 
-static bool use_cursor(struct search *search, bool reads, struct reader *arguments)
+/* The user's permissions were checked for the present index, which may have replaced the one that
+ * the rows came from. */
+static struct cursor *find_cursor(struct search *search, uint64_t id, bool is_held)
+{
+    struct cursor *cursor = cursors_use(search->store->search->cursors, search->name, id);
+    return cursor != NULL && cursor->is_held == is_held &&
+                   cursor->coverage == coverage_of(search->schema)
+               ? cursor
+               : NULL;
+}
+
+static void read_held_cursor(struct search *search, struct slice choice)
+{
+    struct reader ranks = reader_of(choice);
+    const bool has_keys = reader_u8(&ranks) == CHOICE_KEYS;
+    struct cursor *cursor = has_keys ? find_cursor(search, reader_u64(&ranks), true) : NULL;
+    if (cursor == NULL) {
+        search_error_set(&search->error,
+                         "Cursor not found in a shard. A server keeps its part of a cursor "
+                         "until it restarts, or until writes need its memory. Send FT.AGGREGATE "
+                         "again");
+        return;
+    }
+    /* This matters only if the coordinator cannot close it. */
+    cursor->idle_ms_max = CURSOR_IDLE_MS_MAX + CURSOR_SLACK_MS;
+    aggregation_put_held(search, cursor, ranks);
+}
+
+static bool use_cursor(struct search *search, bool reads, uint64_t step, struct reader *arguments)
 {
     struct search_error *error = &search->error;
     struct cursors *cursors = search->store->search->cursors;
@@ -310,16 +398,19 @@ static bool use_cursor(struct search *search, bool reads, struct reader *argumen
     if (arguments->left > 0 || search_has_failed(error)) {
         return search_fail(error, "ERR syntax error");
     }
-    /* The user's permissions were checked for the present index, which may have replaced the one
-     * that the rows came from. */
-    struct cursor *cursor = cursors_use(cursors, search->name, id);
-    if (cursor == NULL || cursor->coverage != coverage_of(search->schema)) {
+    struct cursor *cursor = find_cursor(search, id, false);
+    if (cursor == NULL) {
         return search_fail(error,
                            "%s, id: %" PRIu64
                            ". A cursor exists only on the server that has opened it, "
                            "until its last row or MAXIDLE, or until writes need its memory. Send "
                            "FT.AGGREGATE again",
                            reads ? "Cursor not found" : "Cursor does not exist", id);
+    }
+    if (reads && cursor->remote != NULL && step != SEARCH_MERGE) {
+        return search_fail(error,
+                           "ERR with shards, a batch cannot read this cursor: send FT.CURSOR "
+                           "on its own");
     }
     if (reads) {
         read_cursor(search, cursor, count > 0 ? (uint64_t)count : cursor->count);
@@ -332,14 +423,21 @@ static bool use_cursor(struct search *search, bool reads, struct reader *argumen
 
 static void execute_cursor(struct store *store, struct reader *arguments, struct reply *reply)
 {
+    const uint64_t step = search_step_of(store->random);
+    const struct step_arguments added = search_step_take_arguments(step, arguments);
     const struct slice action = reader_sized(arguments);
+    store->random &= SEARCH_PROTOCOL_MASK;
     if (!slice_is_one_of(action, "read del")) {
         (void)fail(store, "ERR Unknown subcommand of FT.CURSOR; use READ or DEL");
         return;
     }
     struct search search = {0};
-    if (search_begin_without_index(&search, store, reader_sized(arguments), reply)) {
-        (void)use_cursor(&search, slice_is_word(action, "read"), arguments);
+    const bool has_begun =
+        search_begin_without_index(&search, store, reader_sized(arguments), reply);
+    if (has_begun && step == SEARCH_CHOSEN) {
+        read_held_cursor(&search, added.choice);
+    } else if (has_begun) {
+        (void)use_cursor(&search, slice_is_word(action, "read"), step, arguments);
     }
     search_done(&search);
 }

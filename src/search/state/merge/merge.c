@@ -40,9 +40,11 @@ static bool read_parts(struct search *search, struct shard_hit *all, size_t *ret
             if (!spend_each(search, count, READ_WORK)) {
                 return false;
             }
-            if (!part_read_hit(&body, all == NULL ? &hit : &all[count])) {
+            struct shard_hit *read = all == NULL ? &hit : &all[count];
+            if (!part_read_hit(&body, read)) {
                 return merge_fail_malformed(search);
             }
+            read->shard = (uint8_t)i;
         }
     }
     *ret_count = count;
@@ -179,6 +181,76 @@ bool merge_hits(struct search *search, const struct query *query, bool is_descen
     const double divisor = score_divisor(search, query, selection);
     const struct merge_order order = {.of = OF_RANK, .is_descending = is_descending};
     return keep_first(search, &selection, order, count) && use_hits(search, selection, divisor);
+}
+
+/* ---- the contents of a page ---- */
+
+/* The margin begins with 2 hits on each side, and grows fourfold. At last, all hits are chosen. */
+enum { MARGIN_ROUNDS_MAX = 7 };
+
+bool merge_has_contents(struct search *search)
+{
+    if (search->merge->wants_stubs && search_is_running(search)) {
+        search->reply->status = KV_ERR_CONDITION;
+    }
+    return search_is_running(search);
+}
+
+/* Chooses the wanted hits of one part, and their neighbors. The new part replaces this one, so that
+ * includes the hits that have their contents now. Leaves `choice` empty if all do. */
+static void choose(const struct shard_hit hits[], size_t count, unsigned round, struct buf *choice)
+{
+    size_t lowest = SIZE_MAX;
+    bool wants_stubs = false;
+    for (size_t i = 0; i < count; i++) {
+        lowest = hits[i].is_wanted ? least(lowest, i) : lowest;
+        wants_stubs |= hits[i].is_wanted && hits[i].is_stub;
+        pause_point(2);
+    }
+    if (!wants_stubs) {
+        return;
+    }
+    if (round >= MARGIN_ROUNDS_MAX) {
+        buf_put_u8(choice, CHOICE_ALL);
+        return;
+    }
+    const size_t margin = (size_t)2 << 2 * round;
+    const size_t first = minus(lowest, margin);
+    buf_put_u8(choice, CHOICE_POSITIONS);
+    buf_put_u32(choice, (uint32_t)first);
+    const size_t bits_at = choice->size;
+    for (size_t i = lowest, next = first; i < count; i++) {
+        for (; hits[i].is_wanted && next <= i + margin; next++) {
+            const size_t bit = next - first;
+            if (bit % 8 == 0) {
+                buf_put_u8(choice, 0);
+            }
+            choice->data[bits_at + bit / 8] |= (uint8_t)((next + margin >= i) << bit % 8);
+        }
+        pause_point(4);
+    }
+}
+
+void merge_put_follow_up(struct search *search)
+{
+    const struct merge *merge = search->merge;
+    if (!merge->wants_stubs || search->reply->status != KV_ERR_CONDITION) {
+        return;
+    }
+    struct follow_up follow_up = {.count = merge->parts->count};
+    struct buf choices[SHARDS_MAX] = {0};
+    for (size_t shard = 0, begin = 0, end = 0; shard < follow_up.count; shard++, begin = end) {
+        for (; end < merge->all_count && merge->all[end].shard == shard; end++) {
+            pause_point(2);
+        }
+        choose(merge->all + begin, end - begin, merge->parts->follow_up_count, &choices[shard]);
+        follow_up.at[shard].choice = buf_slice(&choices[shard]);
+    }
+    search->reply->status = 0;
+    follow_up_encode(&follow_up, &search->store->page);
+    for (size_t shard = 0; shard < follow_up.count; shard++) {
+        buf_done(&choices[shard]);
+    }
 }
 
 /* ---- FT.HYBRID ---- */

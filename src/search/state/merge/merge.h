@@ -13,6 +13,7 @@ struct merge {
     struct shard_hit *all; /* NULL until the parts are read */
     size_t all_count;
     struct shard_hit **hits; /* of the search */
+    bool wants_stubs;        /* The contents of some stubs are missing from the result. */
 };
 
 /* As search_match and search_sort together. The order is the one in which the shards have sorted.
@@ -28,6 +29,21 @@ static inline struct slice merge_payload(const struct search *search, size_t hit
 {
     return search->merge->hits[hit]->payload;
 }
+
+/* Notes that the result needs the contents of a hit. Returns false from the first stub on. */
+static inline bool merge_want(struct search *search, size_t hit)
+{
+    struct merge *merge = search->merge;
+    merge->hits[hit]->is_wanted = true;
+    merge->wants_stubs |= merge->hits[hit]->is_stub;
+    return !merge->wants_stubs;
+}
+
+/* Call it after the last merge_want. If a stub was wanted, this stops the search. */
+bool merge_has_contents(struct search *search);
+
+/* Replaces the reply with a follow-up, if merge_has_contents has stopped the search. */
+void merge_put_follow_up(struct search *search);
 
 /* Sets the error for a part that cannot be decoded, and returns false. */
 bool merge_fail_malformed(struct search *search);

@@ -10,7 +10,32 @@
 
 #include <math.h>
 
-enum { HIT_WORK = 200 };
+enum {
+    HIT_WORK = 200,
+    /* A page that ends by this row takes one round, unless a KNN has many more candidates. */
+    FIRST_PAGE_END_MAX = LIMIT(20, 2),
+    FIRST_PAGE_HITS_MAX = LIMIT(100, 2),
+    /* Other early pages get this much, which costs less than another round. */
+    GUESSED_OFFSET_MAX = 100,
+    GUESSED_SIZE = LIMIT(256 * 1024, 64),
+};
+
+bool part_is_chosen(const struct search *search, size_t position, uint64_t offset, uint64_t count)
+{
+    const enum choice_kind kind = choice_kind_of(search->part->choice);
+    if (kind == CHOICE_GUESS || kind == CHOICE_GUESS_OR_HOLD) {
+        return (offset + count <= FIRST_PAGE_END_MAX && position < FIRST_PAGE_HITS_MAX) ||
+               (offset <= GUESSED_OFFSET_MAX &&
+                search->store->page.size < PART_HEADER_SIZE + GUESSED_SIZE);
+    }
+    if (kind != CHOICE_POSITIONS) {
+        return true;
+    }
+    struct reader bits = reader_of(slice_after(search->part->choice, 1));
+    const size_t first = reader_u32(&bits);
+    const size_t bit = position - first;
+    return position >= first && bit / 8 < bits.left && (bits.at[bit / 8] >> bit % 8 & 1) != 0;
+}
 
 struct shard_hit part_describe_hit(const struct search *search, size_t hit)
 {
@@ -32,7 +57,8 @@ size_t part_begin_hit(struct search *search, const struct shard_hit *hit)
     struct buf *page = &search->store->page;
     const int flags = (isnan(hit->score) ? 0 : HIT_SCORE) |
                       (isnan(hit->distance) ? 0 : HIT_DISTANCE) |
-                      (hit->rank.value == 0 && hit->rank.text.size == 0 ? 0 : HIT_RANK);
+                      (hit->rank.value == 0 && hit->rank.text.size == 0 ? 0 : HIT_RANK) |
+                      (hit->is_stub ? HIT_STUB : 0) | (hit->key_rank == 0 ? 0 : HIT_KEY_RANK);
     buf_put_u8(page, (uint8_t)flags);
     buf_put_sized(page, hit->key);
     if ((flags & HIT_SCORE) != 0) {
@@ -44,6 +70,9 @@ size_t part_begin_hit(struct search *search, const struct shard_hit *hit)
     if ((flags & HIT_RANK) != 0) {
         buf_put_u64(page, hit->rank.value);
         buf_put_sized(page, hit->rank.text);
+    }
+    if ((flags & HIT_KEY_RANK) != 0) {
+        buf_put_u32(page, hit->key_rank);
     }
     (void)search_spend(search, HIT_WORK + hit->key.size + hit->rank.text.size);
     buf_put_u32(page, 0);
@@ -63,13 +92,14 @@ bool part_end_hit(struct search *search, size_t mark)
 bool part_read_hit(struct reader *body, struct shard_hit *ret_hit)
 {
     const uint8_t flags = reader_u8(body);
-    struct shard_hit hit = {.key = reader_sized(body)};
+    struct shard_hit hit = {.key = reader_sized(body), .is_stub = (flags & HIT_STUB) != 0};
     hit.score = (flags & HIT_SCORE) != 0 ? double_from_bits(reader_u64(body)) : (double)NAN;
     hit.distance = (flags & HIT_DISTANCE) != 0 ? double_from_bits(reader_u64(body)) : (double)NAN;
     if ((flags & HIT_RANK) != 0) {
         hit.rank.value = reader_u64(body);
         hit.rank.text = reader_sized(body);
     }
+    hit.key_rank = (flags & HIT_KEY_RANK) != 0 ? reader_u32(body) : 0;
     hit.payload = reader_sized(body);
     *ret_hit = hit;
     return !body->failed;

@@ -40,30 +40,18 @@ static uint64_t hash_definition(const struct search *search)
     return hash_synonyms(search, hash_bytes_seeded(definition.data, definition.size, hash));
 }
 
-static struct slice take_last_argument(struct reader *arguments)
-{
-    struct slice last = {0};
-    size_t size_before = 0;
-    for (struct reader rest = *arguments; rest.left > 0 && !rest.failed;) {
-        size_before = arguments->left - rest.left;
-        last = reader_sized(&rest);
-    }
-    arguments->left = size_before;
-    return last;
-}
-
 static void execute_part(struct store *store, struct reader *arguments, struct reply *reply,
-                         search_answer *answer, bool is_scored)
+                         search_answer *answer, uint64_t step)
 {
     struct search search;
     struct part_output part = {.header.slots = store->map.shard.slots};
     const struct slice name = reader_sized(arguments);
-    if (is_scored) {
-        part.statistics = take_last_argument(arguments);
-        if (!statistics_size_is_valid(part.statistics.size)) {
-            (void)fail_syntax(store);
-            return;
-        }
+    const struct step_arguments added = search_step_take_arguments(step, arguments);
+    part.statistics = added.statistics;
+    part.choice = added.choice;
+    if (added.statistics.size > 0 && !statistics_size_is_valid(added.statistics.size)) {
+        (void)fail_syntax(store);
+        return;
     }
     if (search_begin(&search, store, name, reply)) {
         search.part = &part;
@@ -98,6 +86,7 @@ static void execute_merge(struct store *store, struct reader *arguments, struct 
         }
         if (is_complete && hash_definition(&search) == merge.parts->at[0].definition) {
             answer(&search, arguments);
+            merge_put_follow_up(&search);
         } else {
             reply->status = KV_ERR_CONDITION;
         }
@@ -120,8 +109,8 @@ void search_execute_step(struct store *store, struct reader *arguments, struct r
     store->random &= SEARCH_PROTOCOL_MASK;
     if (!store->map.shard.is_set) { /* The first split was cancelled after the search began. */
         (void)fail(store, "TRYAGAIN the cluster has no shards any longer");
-    } else if (step == SEARCH_FIRST || step == SEARCH_SCORED) {
-        execute_part(store, arguments, reply, answer, step == SEARCH_SCORED);
+    } else if (step == SEARCH_FIRST || step == SEARCH_SCORED || step == SEARCH_CHOSEN) {
+        execute_part(store, arguments, reply, answer, step);
     } else if (step == SEARCH_MERGE && store->hold != NULL && store->hold->parts != NULL) {
         execute_merge(store, arguments, reply, answer);
     } else if (owns_all_slots(&store->map.shard)) {

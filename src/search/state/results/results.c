@@ -377,14 +377,18 @@ static void put_hit(struct results *results, size_t hit)
 static void put_part(struct results *results)
 {
     struct search *search = results->search;
-    const uint64_t end = results->request->offset + results->request->count;
+    const struct search_request *request = results->request;
+    const uint64_t end = request->offset + request->count;
     const bool keeps_order =
         results->order.vector == results->query->nearest && !results->order.is_descending;
     for (size_t hit = 0; end > 0 && hit < search->hit_count && may_continue(results); hit++) {
         search_next_hit(search, hit);
-        const struct shard_hit described = part_describe_hit(search, hit);
+        const bool may_be_shown = hit < end || !keeps_order;
+        struct shard_hit described = part_describe_hit(search, hit);
+        described.is_stub = may_be_shown && results->opens_keys &&
+                            !part_is_chosen(search, hit, request->offset, request->count);
         const size_t mark = part_begin_hit(search, &described);
-        if (hit < end || !keeps_order) {
+        if (may_be_shown && !described.is_stub) {
             put_document(results, hit);
         }
         (void)part_end_hit(search, mark);
@@ -437,6 +441,21 @@ static void prepare_content(struct results *results)
     }
 }
 
+static bool merge_page(struct results *results)
+{
+    struct search *search = results->search;
+    const struct search_request *request = results->request;
+    if (!merge_hits(search, results->query, results->order.is_descending,
+                    request->offset + request->count)) {
+        return false;
+    }
+    for (size_t hit = request->offset; hit < search->hit_count; hit++) {
+        (void)merge_want(search, hit);
+        pause_point(2);
+    }
+    return merge_has_contents(search);
+}
+
 static bool find_hits(struct results *results)
 {
     struct search *search = results->search;
@@ -444,7 +463,7 @@ static bool find_hits(struct results *results)
     const struct schema_field *sorted = results->order.field;
     const uint64_t end = request->offset + request->count;
     if (search->merge != NULL) {
-        return merge_hits(search, results->query, results->order.is_descending, end);
+        return merge_page(results);
     }
     const bool needs_scores =
         request->count > 0 && (request->query.shows_scores || results->order.by == BY_SCORE);
