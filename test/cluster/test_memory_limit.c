@@ -312,6 +312,7 @@ static bool has_nearly_uploaded(struct cluster *cluster)
     return map != NULL && uploads_memory(map) > 13 * MIB;
 }
 
+/* The limit comes late, because a cache accepts requests of only a sixteenth of its size. */
 static void a_cache_makes_room_for_the_values_of_a_large_mset(void **state)
 {
     enum { COUNT = 14 * MIB / CHUNK_SIZE };
@@ -319,7 +320,6 @@ static void a_cache_makes_room_for_the_values_of_a_large_mset(void **state)
     put(f, "CONFIG SET maxmemory-policy allkeys-lru");
     put_hashes(f, 40 * MIB);
     execute(f);
-    leave_free(f, 118 * MIB);
     buf_print(&f->client->out, "*%d\r\n$4\r\nMSET\r\n", 1 + 2 * COUNT);
     for (int i = 0; i < COUNT; i++) {
         buf_print(&f->client->out, "$9\r\n%09d\r\n$%d\r\n%0*d\r\n", i, CHUNK_SIZE, CHUNK_SIZE, 0);
@@ -329,7 +329,7 @@ static void a_cache_makes_room_for_the_values_of_a_large_mset(void **state)
     leave_free(f, 31 * MIB);
     run_until(&f->cluster, has_replies);
     assert_true(has_received(f, "+OK"));
-    assert_in_range(f->heap.peak, 0, f->heap.ceiling - f->cluster.chosen->memory.kept / 2);
+    assert_in_range(f->heap.peak, 0, f->heap.ceiling - f->cluster.chosen->memory.kept);
 }
 
 /* ---- replies on a fork ---- */
