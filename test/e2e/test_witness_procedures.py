@@ -16,7 +16,7 @@ from manual import commands_of
 from migrating import Migrate, Redis
 from tap import case, expect, expect_equal, run, wait_until
 from undoing import Shell, suggested
-from workstation import WAIT_S, Terminal
+from workstation import WAIT_S, Terminal, start_and_wait
 
 SNAPSHOTS = ["--snapshot-entries", "50", "--snapshot-bytes", "10K"]
 
@@ -88,7 +88,7 @@ def a_replacement_gets_the_role_of_its_predecessor(env: Environment) -> None:
     for number in (3, 2, 4):
         terminal.servers[number].kill()
     for number in (2, 4):
-        terminal.servers[number].start("--data-dir", terminal.servers[number].data)
+        start_and_wait(terminal.servers[number], "--data-dir", terminal.servers[number].data)
     replace(3, [2, 4, 5])
     # This copy of a file is outdated, as after a conversion.
     (terminal.directory / "server-2.conf").write_text(

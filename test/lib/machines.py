@@ -94,8 +94,14 @@ class Machines(Terminal):
         def started() -> list[str]:
             return re.findall(r"(shard \d+: |)started process", machine.log()[earlier:])
 
-        wait_until(lambda: "kvapp-agent" in machine.children() or len(started()) >= len(sections),
-                   WAIT_S, "the supervisor has started its servers")
+        def has_started_all() -> bool:
+            if not machine.running or "kvapp-agent" in machine.children():
+                return True
+            if sections:
+                return len(started()) >= len(sections)
+            return not started() and STARTED.search(machine.log(), earlier) is not None
+
+        wait_until(has_started_all, WAIT_S, "the supervisor has started its servers")
         for prefix in started():
             self.await_line(machine, f"{prefix}.*({STARTED.pattern}|asking|was removed)", earlier)
         return machine
