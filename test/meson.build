@@ -58,7 +58,7 @@ executable(
 foreach name : [
     'base', 'io', 'raft', 'log', 'store', 'wire', 'cluster', 'server', 'client',
     'tools/shell', 'tools/backup', 'tools/bench', 'tools/history', 'tools/migrate', 'tools/recovery',
-    'tools/rewind', 'tools/routes', 'tools/undo', 'config',
+    'tools/machine', 'tools/rewind', 'tools/routes', 'tools/undo', 'config',
     'sim', 'e2e', 'scale', 'soak', 'compat', 'reference', 'deploy', 'runner', 'tidy', 'fuzz',
     'types', 'redis', 'etcd', 'shards', 'search', 'scripts', 'console',
 ]

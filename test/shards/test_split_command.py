@@ -428,6 +428,25 @@ def a_machine_without_room_is_refused(env: Environment) -> None:
 
 
 @case(timeout=90)
+def a_machine_with_room_is_accepted_although_its_shard_has_a_small_member(env: Environment) -> None:
+    machines = Machines(env, 1)
+    large, small = machines.host(1), machines.host(2)
+    machines.run(*machines.init_words(large, small))
+    machines.machine(1)
+    machines.machine(2).binary = limited_binary(env, 100)
+    for machine in machines.servers.values():
+        machines.boot(machine)
+    machines.run("client", "config", "set", "check-slots", "enforce")
+    done = env.run("client", "put", "key", "--stdin", stdin=os.urandom(20 << 20),
+                   environment=machines.variables, timeout=WAIT_S)
+    expect_equal(done.returncode, 0, done.stderr)
+    words = ["client", "shard", "split", "0", "--dry-run"]
+    wait_until(lambda: "would have room for" in env.run(
+        *words, *[small] * 3, environment=machines.variables).stderr.decode(), WAIT_S, "a refusal")
+    machines.run(*words, *[large] * 3)
+
+
+@case(timeout=90)
 def a_machine_without_disk_space_is_refused(env: Environment) -> None:
     machines = Machines(env, 2)
     host = machines.host(1)
