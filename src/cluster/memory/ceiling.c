@@ -36,6 +36,12 @@ bool memory_is_above_floor(struct memory_account *memory, size_t size)
     return stays_above(memory, memory->kept / 4, size);
 }
 
+bool memory_has_shrunk_below(const struct memory_account *memory, uint64_t size)
+{
+    return size > minus(memory->limit, memory_reserve_of(memory->limit)) &&
+           kv_memory(node_kv(memory->node)) <= memory_capacity(memory);
+}
+
 struct fork_memory memory_of_new_fork(struct memory_account *memory)
 {
     const uint64_t room = memory_request_room(memory);

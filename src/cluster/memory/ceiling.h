@@ -24,6 +24,10 @@ bool memory_awaits_snapshot(struct memory_account *memory, size_t size);
 /* Whether `size` more bytes leave the floor free. May take a reading. */
 bool memory_is_above_floor(struct memory_account *memory, size_t size);
 
+/* Whether the present state fits, but one of this size no longer does, because the limit was
+ * lowered or the machine has got another member. */
+bool memory_has_shrunk_below(const struct memory_account *memory, uint64_t size);
+
 /* The memory of the scripts that share a fork. Unlike an entry, a script can be refused. */
 struct fork_memory {
     uint64_t trees;      /* the size of all trees when the fork was made */

@@ -17,6 +17,7 @@
 #include "cluster/disk/disk_full.h"
 #include "cluster/disk/small_disk.h"
 #include "cluster/founding.h"
+#include "cluster/memory/ceiling.h"
 #include "cluster/node.h"
 #include "cluster/quarantine/quarantine.h"
 #include "cluster/snapshots/compaction.h"
@@ -97,9 +98,10 @@ static bool is_due(const struct kvapp_node *node)
         return true;
     }
     /* The entries from before the restart come first. In a full store, their deletes would have to
-     * wait until the snapshot is written. */
+     * wait until the snapshot is written. A restart leads through the peak, so that must fit. */
     return applied >= least(node->core.recovered_index, node->core.commit_index) &&
-           (applied - newest >= node->options.snapshot_entries || log_is_long(node));
+           (applied - newest >= node->options.snapshot_entries || log_is_long(node) ||
+            memory_has_shrunk_below(&node->memory, node->snapshot->memory_peak));
 }
 
 uint64_t snapshot_ask(struct kvapp_node *node)

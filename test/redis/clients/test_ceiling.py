@@ -6,6 +6,7 @@ results do not fit the holes of deleted keys. None of that gets a server in a fu
 import contextlib
 import os
 import random
+import re
 import subprocess
 import sys
 from typing import Any
@@ -320,6 +321,34 @@ def check_wait_for_a_higher_limit(env: Environment, takes_snapshot: bool, messag
 def a_server_whose_limit_was_lowered_waits_until_it_is_raised(env: Environment) -> None:
     check_wait_for_a_higher_limit(env, False, "not enough memory to apply entry")
     check_wait_for_a_higher_limit(env, True, "not enough memory to load the snapshot")
+
+
+@case(timeout=120)
+def a_server_restarts_within_a_limit_that_was_lowered_after_its_data_shrank(
+        env: Environment) -> None:
+    cluster = env.cluster(size=1, binary=release_of(env), arguments=["--snapshot-bytes", "1G"],
+                          start=False)
+    server = cluster.servers[0]
+
+    def snapshot_index() -> int:
+        return max(int(name.removeprefix("snapshot-"), 16) for name in os.listdir(server.data)
+                   if re.fullmatch("snapshot-[0-9a-f]{16}", name))
+
+    with container(server, 256) as group:
+        cluster.start()
+        with resp.Connection(cluster.wait_settled().client_address, timeout=60) as redis:
+            redis.pipeline([("SET", number, b"v" * 10000) for number in range(10000)])
+            redis.ask("SAVE")
+            large = snapshot_index()
+            redis.ask("DEL", *range(1000, 10000))
+            wait_until(lambda: int(re.findall(rb"used_memory_rss:(\d+)", redis.ask("INFO"))[0])
+                       < 60 * MIB, 30, "the memory is returned")
+        expect_equal(snapshot_index(), large, "the snapshot while it fits")
+        set_limit(group, 96)
+        wait_until(lambda: snapshot_index() > large, 30, "a smaller snapshot")
+        server.kill()
+        server.start()
+        expect_equal(resp.ask(cluster.wait_leader().client_address, "DBSIZE"), 1000, "the keys")
 
 
 if __name__ == "__main__":
