@@ -191,6 +191,30 @@ def a_lost_administrators_machine_is_replaced(env: Environment) -> None:
 
 
 @case(timeout=180)
+def a_lost_administrators_machine_is_replaced_while_a_member_is_down(env: Environment) -> None:
+    with site_of(env, PROTECTIONS) as site:
+        site.wait_for_voters([1, 2, 3])
+        stolen = steal_server(site, "db3")
+        site.servers["db3"].kill()
+        old = {host: certificate_of(site, host) for host in site.running()}
+        shutil.rmtree(site.directory)
+        recover, *steps = commands_of("SECURITY.md", "A lost administrator's machine")
+        first, second, third = re.findall(r"(?m)^    (ssh .*)", site.paste(recover))
+        site.paste("kvapp cert --dir ~/.config/kvapp/certs --user app")
+        site.paste(first)
+        wait_until(lambda: "may not trust yet" in site.servers["db1"].log(), WAIT_S, "db1 waits")
+        expect_equal(certificate_of(site, "db1"), old["db1"], "while db2 lacks the new CA")
+        site.paste(second)
+        wait_for_new_certificates(site, old)
+        for step in steps:
+            site.paste(step)
+        expect_locked_out(site, stolen)
+        site.paste(third)
+        site.start("db3")
+        site.wait_for_voters([1, 2, 3])
+
+
+@case(timeout=180)
 def a_new_ca_signs_no_key_that_only_the_lost_one_vouches_for(env: Environment) -> None:
     """Whoever has the lost CA's key can report any key as that of a machine."""
     with site_of(env, PROTECTIONS) as site:

@@ -1,6 +1,7 @@
 #include "cluster/protections/differences.h"
 
 #include "base/fixed_text.h"
+#include "cluster/known_members.h"
 #include "cluster/node.h"
 #include "cluster/protections/protections.h"
 #include "io/address.h"
@@ -293,5 +294,14 @@ bool differences_share_authorities(const struct kvapp_node *node)
     struct member_values columns[PROTECTION_COUNT] = {0};
     collect(node, columns);
     const struct member_values *values = &columns[protection_named("tls-ca") - protection_table];
-    return values->count == newest_members(node)->count && group_of(values, 0) == everyone(values);
+    const struct raft_membership *members = newest_members(node);
+    size_t voter_count = 0;
+    size_t heard_count = 0;
+    for (size_t i = 0; i < members->count; i++) {
+        voter_count += members->members[i].voter;
+    }
+    for (size_t i = 0; i < values->count; i++) {
+        heard_count += node_member(&node->core, values->at[i].id)->voter;
+    }
+    return 2 * heard_count > voter_count && group_of(values, 0) == everyone(values);
 }

@@ -19,7 +19,7 @@ struct differences {
 void differences_find(const struct kvapp_node *node, struct differences *ret_differences);
 
 bool differences_are_absent(const struct kvapp_node *node);
-/* Whether every member is connected, and trusts the same CAs as this server. */
+/* Whether the connected members trust the same CAs as this server, and have a quorum with it. */
 bool differences_share_authorities(const struct kvapp_node *node);
 
 #endif
