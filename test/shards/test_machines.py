@@ -431,7 +431,7 @@ def a_recorded_key_gets_only_its_assignment_and_other_keys_get_nothing(env: Envi
     machines.await_reports(3)
     machines.servers[3].kill()
     name = native.sized(f"{machines.host(3)}:8080".encode())
-    request = ASSIGNMENT_REQUEST, name + bytes(3 * 8 + 3 * 4)
+    request = ASSIGNMENT_REQUEST, name + bytes(3 * 8 + 4 * 4)
     hello = native.PEER_HELLO, struct.pack("<HHI5QIIQQ", 1, 12, 2, 0, 9, 0, 0, 2 ** 64 - 1, 1, 0,
                                            0, 0) + name
     _, certificate, key = blocks_of(machines.file(3))
@@ -472,6 +472,33 @@ def a_revocation_cuts_off_exactly_one_machine(env: Environment) -> None:
     expect_equal(done.returncode, 0, done)
     for shard in range(2):
         machines.await_voters(shard, [1, 2, 3])
+
+
+@case(timeout=120)
+def a_renewal_signs_no_revoked_key_and_no_certificate_of_another_key(env: Environment) -> None:
+    machines = without_shards(env, 3, "--days", "30")
+    machines.await_reports(3)
+    machines.servers[3].kill()
+    _, certificate, key = blocks_of(machines.file(3))
+    own = Path(env.folder, "own.pem")
+    own.write_text(certificate + key, encoding="ascii")
+    machines.run("client", "leader", "transfer", "1")
+    name, other = f"{machines.host(3)}:9999", blocks_of(machines.file(2))[1]
+    report = (native.sized(name.encode()) + bytes(3 * 8) + native.sized(other.encode())
+              + bytes(3 * 4))
+    wait_until(lambda: response_to(machines, own, ASSIGNMENT_REQUEST, report)
+               and name in machines.run("client", "machines"), WAIT_S, "the report is recorded")
+    elsewhere = Path(env.folder, "elsewhere")  # The first directory learns of no revocation.
+    shutil.copytree(machines.directory, elsewhere, ignore=shutil.ignore_patterns("data-*"))
+
+    def renew(*options: str) -> list[str]:
+        said = machines.run("cert", "--renew", *options)
+        return sorted(re.findall(r"(?m)^(\S+) +renewed +the machine's", said))
+
+    names = [f"{machines.host(number)}:8080" for number in (1, 2, 3)]
+    expect_equal(renew(), names, "without a revocation")
+    machines.run("client", "--config", elsewhere / "admin.conf", "revoke", "file", own)
+    expect_equal(renew("--names", "db.example"), names[:2], "after it")
 
 
 # ---- options ----

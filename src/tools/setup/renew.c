@@ -9,6 +9,7 @@
 #include "tools/common/exit_status.h"
 #include "tools/setup/revoked_file.h"
 #include "tools/shell/machines.h"
+#include "tools/shell/trust_calls.h"
 
 #include <limits.h>
 #include <stdlib.h>
@@ -164,6 +165,16 @@ static bool note_change(struct renewal *renewal, int status)
     return is_done;
 }
 
+/* Whoever has a machine's key can report any certificate, such as a client's. */
+static bool has_valid_key(const struct renewal *renewal, const struct machine_record *record)
+{
+    struct io_tls_identity identity;
+    const struct slice key = machine_record_key(record);
+    return pem_find_identity(record->certificate, &identity) &&
+           slice_equal(key_hash_slice(&identity.key), key) &&
+           !key_set_has(buf_slice(&renewal->revoked.keys), key);
+}
+
 /* A machine without a recorded certificate has one from the operator's own CA. */
 static void renew_machine(struct renewal *renewal, const struct machine_record *record)
 {
@@ -175,6 +186,9 @@ static void renew_machine(struct renewal *renewal, const struct machine_record *
     address_host(record->name, host);
     if (old == NULL && record->certificate.size > 0) {
         (void)printf("%-34s  kept     is from a CA that is revoked, or not in ca.pem\n",
+                     record->name);
+    } else if (old != NULL && !has_valid_key(renewal, record)) {
+        (void)printf("%-34s  kept     has a key that is revoked, or not the machine's\n",
                      record->name);
     } else if (old != NULL && signer_renew_machine(signer, host, old, &renewed) != 0) {
         renewal->error_count += tool_error("cert", EXIT_FAILED, "%s", signer->directory.error) != 0;
@@ -245,6 +259,15 @@ static void send_authorities(struct renewal *renewal)
 
 static void send_certificates(struct renewal *renewal)
 {
+    static const struct kvapp_word words[] = {{"kv.trusted", sizeof "kv.trusted" - 1}, {"", 0}};
+    struct kvapp_reply reply;
+    if (kvapp_call(renewal->client, words, 2, &reply) != 0) {
+        renewal->error_count +=
+            tool_error("cert", EXIT_FAILED, "%s", kvapp_client_error(renewal->client)) != 0;
+        return;
+    }
+    /* Another administrator may have revoked keys. */
+    trust_calls_take_keys(&reply, NULL, &renewal->revoked.keys, NULL);
     struct machine_record record;
     const size_t before = renewal->change_count;
     for (struct reader items = reader_of(buf_slice(&renewal->description));

@@ -43,10 +43,18 @@ enum exit_status trust_calls_read(struct cli *cli, const char *user, struct buf 
     buf_put_sized(&arguments, slice_of_string(user == NULL ? "" : user));
     const enum exit_status exit_status = call(cli, "kv.trusted", buf_slice(&arguments), &reply);
     buf_done(&arguments);
+    if (exit_status == EXIT_DONE) {
+        trust_calls_take_keys(&reply, user, revoked, user_keys);
+    }
+    return exit_status;
+}
+
+void trust_calls_take_keys(const struct kvapp_reply *reply, const char *user, struct buf *revoked,
+                           struct buf *user_keys)
+{
     struct buf *set = revoked;
     struct kvapp_value value;
-    for (size_t cursor = 0;
-         exit_status == EXIT_DONE && set != NULL && kvapp_reply_value(&reply, &cursor, &value);) {
+    for (size_t cursor = 0; set != NULL && kvapp_reply_value(reply, &cursor, &value);) {
         const struct slice text = slice_of(value.bytes, value.size);
         struct key_hash key;
         if (set == revoked && slice_is_word(text, "certificates")) {
@@ -56,7 +64,6 @@ enum exit_status trust_calls_read(struct cli *cli, const char *user, struct buf 
             (void)key_set_add(set, key_hash_slice(&key));
         }
     }
-    return exit_status;
 }
 
 enum exit_status trust_calls_revoke(struct cli *cli, struct slice keys)

@@ -9,6 +9,9 @@
  * and `user_keys` may be NULL. */
 enum exit_status trust_calls_read(struct cli *cli, const char *user, struct buf *revoked,
                                   struct buf *user_keys);
+/* The same, for a reply to KV.TRUSTED. */
+void trust_calls_take_keys(const struct kvapp_reply *reply, const char *user, struct buf *revoked,
+                           struct buf *user_keys);
 
 enum exit_status trust_calls_revoke(struct cli *cli, struct slice keys);
 enum exit_status trust_calls_disconnect(struct cli *cli, const char *user);
