@@ -1,5 +1,6 @@
 """A cluster whose members reach each other through relays, which a test can block."""
 
+import contextlib
 import socket
 import threading
 import time
@@ -46,7 +47,8 @@ class Relay:
         """Ends the connections. What was kept never arrives."""
         streams, self.streams = self.streams, []
         for stream in streams:
-            stream.shutdown(socket.SHUT_RDWR)
+            with contextlib.suppress(OSError):  # The first shutdown may have reset this one.
+                stream.shutdown(socket.SHUT_RDWR)
         self.kept = None
 
 
