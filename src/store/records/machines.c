@@ -5,6 +5,7 @@
 #include "base/key_hash.h"
 #include "store/commands/arguments.h"
 #include "store/executor/executor.h"
+#include "store/slots/shared_items.h"
 
 /* ---- items ---- */
 
@@ -162,7 +163,7 @@ static bool execute_place(struct store *store, struct slice, struct slice argume
     }
     uint8_t key[PLACEMENT_KEY_SIZE] = {DESCRIPTION_PLACEMENT, (uint8_t)placement.shard};
     put_u64(key + 2, placement.id);
-    map_put_in(&store->map, TRUST_DATABASE, slice_of(key, sizeof key), argument);
+    shared_items_put_own(&store->map, slice_of(key, sizeof key), argument);
     return true;
 }
 

@@ -7,6 +7,7 @@
 #include "store/executor/executor.h"
 #include "store/kv/etcd_databases.h"
 #include "store/records/users.h"
+#include "store/slots/shared_items.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -366,7 +367,7 @@ static void execute_protect(struct store *store, struct reader arguments)
         (void)fail(store, "ERR the description of the protections is too long");
         return;
     }
-    map_put_in(&store->map, TRUST_DATABASE, name_slice(&name), text);
+    shared_items_put_own(&store->map, name_slice(&name), text);
     reply_put_ok(&store->page);
 }
 

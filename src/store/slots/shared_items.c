@@ -339,6 +339,17 @@ uint64_t shared_items_exact_version(const struct map *map)
                : 0;
 }
 
+void shared_items_put_own(struct map *map, struct slice key, struct slice value)
+{
+    const bool is_exact = map->shard.is_set && shared_items_exact_version(map) != 0;
+    map_put_in(map, TRUST_DATABASE, key, value);
+    if (is_exact) {
+        struct users_version own = shard_users_version(map);
+        own.digest = items_digest(map) + own.newest;
+        shard_store_users_version(map, &own);
+    }
+}
+
 bool shared_items_take_page(struct map *map, uint64_t version, struct slice after,
                             struct slice page, bool is_exact)
 {

@@ -46,6 +46,9 @@ bool shared_items_page_is_valid(struct slice after, struct slice page);
 bool shared_items_take_page(struct map *map, uint64_t version, struct slice after,
                             struct slice page, bool is_exact);
 
+/* Writes an item of the trust database that each shard has for itself. An exact copy stays so. */
+void shared_items_put_own(struct map *map, struct slice key, struct slice value);
+
 /* Returns the version of which this shard has an exact copy, or 0. */
 uint64_t shared_items_exact_version(const struct map *map);
 

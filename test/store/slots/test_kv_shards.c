@@ -5,6 +5,7 @@
 #include "search/state/definitions/catalog.h"
 #include "store/commands/call.h"
 #include "store/encoding/shard_split.h"
+#include "store/records/machines.h"
 #include "store/records/users.h"
 #include "store/slots/records.h"
 #include "store/slots/shared_items.h"
@@ -819,6 +820,26 @@ static void a_copy_that_a_restore_has_edited_takes_no_patch(void **state)
     cluster_free(cluster);
 }
 
+static void a_copy_takes_patches_after_a_placement_in_its_shard(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_with_exact_copy(1);
+    struct buf placement = {0};
+    struct buf arguments = {0};
+    placement_encode(&(struct placement){.shard = 1, .id = 4, .address = "db4:8080"}, &placement);
+    buf_put_sized(&arguments, text("place"));
+    buf_put_sized(&arguments, buf_slice(&placement));
+    const struct command place = command_call(call_row(MACHINE_NUMBER), 0, buf_slice(&arguments));
+    const uint64_t before = map_items_digest(map_of(cluster, 1), TRUST_DATABASE);
+    assert_int_equal(apply(&cluster->shards[1], place).status, 0);
+    assert_int_not_equal(map_items_digest(map_of(cluster, 1), TRUST_DATABASE), before);
+    change_at_first(cluster, "acl|setuser", "setuser second");
+    assert_true(catch_up(cluster));
+    buf_done(&placement);
+    buf_done(&arguments);
+    cluster_free(cluster);
+}
+
 static void an_entry_of_the_last_release_cannot_have_a_patch(void **state)
 {
     (void)state;
@@ -893,6 +914,7 @@ int main(void)
         cmocka_unit_test(a_patch_alters_an_index_and_recreates_a_dropped_one),
         cmocka_unit_test(a_shard_passes_on_the_steps_that_it_has_received),
         cmocka_unit_test(a_copy_that_a_restore_has_edited_takes_no_patch),
+        cmocka_unit_test(a_copy_takes_patches_after_a_placement_in_its_shard),
         cmocka_unit_test(an_entry_of_the_last_release_cannot_have_a_patch),
         cmocka_unit_test(no_damaged_patch_harms_the_state),
     };
