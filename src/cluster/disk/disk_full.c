@@ -80,7 +80,7 @@ static bool must_pause(const struct kvapp_node *node)
     }
     struct storage_stats stats;
     storage_stats(node->core.storage, &stats);
-    const uint64_t usual = node->options.cache_size + UNSYNCED_EXTRA;
+    const uint64_t usual = memory_log_cache_size(&node->memory) + UNSYNCED_EXTRA;
     return stats.cache_bytes >
                (node->config.is_witness ? larger(usual, WITNESS_UNSYNCED_SIZE) : usual) &&
            stats.durable_index < storage_last_index(node->core.storage);
