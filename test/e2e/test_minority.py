@@ -361,8 +361,17 @@ def a_witness_keeps_a_log_that_another_voter_lacks(env: Environment) -> None:
     with small_witness(env, size=5) as cluster:
         *_, absent, witness = cluster.servers
         absent.kill()
-        fill_with_log(Store(cluster, 12), witness)
-        wait_until(lambda: "no room" in cluster.servers[0].log(), WAIT_S, "it refuses a snapshot")
+        store = Store(cluster, 12)
+        fill_with_log(store, witness)
+
+        def refuses() -> bool:
+            if "no room" in cluster.servers[0].log():
+                return True
+            fill(witness)  # A snapshot that was on its way has freed space.
+            store.write(1)
+            return False
+
+        wait_until(refuses, WAIT_S, "it refuses a snapshot")
         time.sleep(2)
         expect(DISCARDS not in witness.log(), "it keeps its log")
         absent.start()
