@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: b63745588d422d569ef98a8d6991f74cb310a84c836abc3398e8b1f91fd9ad37
+# Checksum of the chart: ba0aca5b76ecacaa53df9dfadf6bd0e1994af7daa0e96de66b5700f10139996a
 # To read the generated password: kubectl exec kvapp-0 -- kvapp config password
 ---
 # Source: kvapp/templates/servers.yaml

@@ -37,8 +37,7 @@ SHARED_OPTION(CONFIG, "config", OPTION_PATH, "FILE", GROUP_COMMON,
 SHARED_OPTION(NODE_ID, "node-id", OPTION_U64, "N", GROUP_CLUSTER,
     OWNER_RESTORE | OWNER_CLIENT_CONFIG,
     RANGE(1, INT64_MAX / 100),
-    .help = "The id of this server in --cluster. Not needed if --bind is one of the addresses "
-            "there.",
+    .help = "The id of this server in --cluster. Not needed if --bind is listed there.",
     .other_owners = OWNER_CLIENT_CONFIG,
     .other_help = "Apply to this server only. By default, the command applies to all members.")
 
@@ -215,8 +214,7 @@ SHARED_OPTION(WATCHDOG, "watchdog", OPTION_MS, "MS", GROUP_MONITORING,
             "value below both the default and the initial --command-time-limit limits the "
             "command's total CPU time. 0: never.",
     .other_owners = OWNER_VERIFY | OWNER_RECOVER | OWNER_REWIND | OWNER_UNDO,
-    .other_help = "An entry that uses this much CPU time is treated as an infinite loop. 0: no "
-                  "limit.")
+    .other_help = "An entry that uses this much CPU time counts as an infinite loop. 0: no limit.")
 
 SHARED_OPTION(READS, "reads", OPTION_ENUM, "HOW", GROUP_CLUSTER, OWNER_CLIENT | OWNER_BENCH,
     FIELD(reads), .initial = "default", .choices = "default|leader|linearizable|lease|stale",
@@ -244,14 +242,13 @@ SERVER_OPTION(REDIS_WRITES, "redis-writes", OPTION_ENUM, "HOW", GROUP_REDIS,
     FIELD(redis_writes), .initial = "forward", .choices = "forward|moved|refuse",
     .at_run_time = true,
     .help = "How a server that is not the leader handles writes from Redis clients: forward them "
-            "to the leader, reply MOVED with the leader's address (moved), or reply READONLY "
-            "(refuse).")
+            "to the leader, reply MOVED with the leader's address (moved), or READONLY (refuse).")
 
 SERVER_OPTION(REDIS_MODE, "redis-mode", OPTION_ENUM, "MODE", GROUP_REDIS,
     FIELD(redis_mode), .initial = "both", .choices = "both|cluster|standalone", .at_run_time = true,
     .help = "Whether Redis clients see a Redis Cluster with one shard, or standalone servers, "
             "where CLUSTER is an error. both: a cluster, except for clients that check redis_mode "
-            "in INFO, which would disable features in cluster mode. Shards ignore it.")
+            "in INFO, and would disable features. A shard's direct port ignores it.")
 
 SERVER_OPTION(REDIS_ROLE, "redis-role", OPTION_ENUM, "ROLE", GROUP_REDIS,
     FIELD(redis_role), .initial = "actual", .choices = "actual|master", .at_run_time = true,
@@ -267,17 +264,15 @@ SERVER_OPTION(REDIS_VERSION, "redis-version", OPTION_TEXT, "X.Y.Z", GROUP_REDIS,
 
 SERVER_OPTION(ANNOUNCE_HOST, "announce-host", OPTION_TEXT, "HOST", GROUP_REDIS,
     FIELD(announce_host), .is_new = true,
-    .help = "The name or IP address under which all servers tell Redis clients of this one, for "
-            "clients behind NAT. Defaults to the host of its address in the cluster.")
+    .help = "The host at which Redis clients are told to find this server, if NAT is in between.")
 
 SERVER_OPTION(ANNOUNCE_PORT, "announce-port", OPTION_U64, "N", GROUP_REDIS,
     FIELD(announce_port), RANGE(0, 65535), .initial = "0", .is_new = true,
-    .help = "The client port that is announced with that host. 0: the actual one.")
+    .help = "The client port that Redis clients are told. 0: the actual one.")
 
 SERVER_OPTION(ANNOUNCE_DIRECT_PORT, "announce-direct-port", OPTION_U64, "N", GROUP_REDIS,
     FIELD(announce_direct_port), RANGE(0, 65535), .initial = "0", .is_new = true,
-    .help = "The direct port that is announced with that host. 0: the announced client port plus "
-            "--direct-port-offset.")
+    .help = "The direct port that they are told. 0: that client port plus --direct-port-offset.")
 
 SERVER_OPTION(ENABLE_DEBUG_COMMAND, "enable-debug-command", OPTION_ENUM, "WHO", GROUP_SECURITY,
     FIELD(debug_command), .initial = "no", .choices = "no|yes|local",
@@ -355,8 +350,7 @@ SERVER_OPTION(SEARCH_DEFAULT_DIALECT, "search-default-dialect", OPTION_U64, "N",
 
 SERVER_OPTION(SEARCH_TIMEOUT, "search-timeout", OPTION_U64, "MS", GROUP_REDIS,
     CLUSTER_WIDE, RANGE(0, INT32_MAX), .initial = "5000",
-    .help = "The estimated CPU time after which a search query without a TIMEOUT option fails. "
-            "0: no limit.")
+    .help = "The estimated CPU time after which a search without a TIMEOUT fails. 0: no limit.")
 
 SERVER_OPTION(REDIS_COMPATIBILITY, "redis-compatibility", OPTION_ENUM, "VERSION", GROUP_REDIS,
     CLUSTER_WIDE, .initial = "8.4", .choices = "7.0|8.4",
@@ -377,9 +371,8 @@ SERVER_OPTION(CHECK_SLOTS, "check-slots", OPTION_ENUM, "MODE", GROUP_REDIS,
 
 SERVER_OPTION(DIRECT_PORT_OFFSET, "direct-port-offset", OPTION_U64, "N", GROUP_REDIS,
     CLUSTER_WIDE, RANGE(0, 65534), .initial = "0",
-    .help = "With shards, Redis Cluster clients use a direct port: the client port plus N. The "
-            "client port then serves the keys of all shards. 0: there is no direct port. A cluster "
-            "gets 3000 with its first shards, unless this is set.")
+    .help = "The direct port, for Redis Cluster clients, is the client port plus N. 0: none, so "
+            "each client port serves only its shard. The first shards set 3000 if this is unset.")
 
 SERVER_OPTION(REQUIREPASS, "requirepass", OPTION_TEXT, "PASSWORD", GROUP_SECURITY,
     CLUSTER_WIDE,

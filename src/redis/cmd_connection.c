@@ -90,7 +90,10 @@ static void cmd_hello(const struct handler_call *call)
     resp_field_string(&reply, "version", view_redis_version(call->front->node));
     resp_field_integer(&reply, "proto", (int64_t)call->redis->version);
     resp_field_integer(&reply, "id", (int64_t)call->connection->id);
-    resp_field_string(&reply, "mode", members_redis_mode(call->front));
+    resp_field_string(&reply, "mode",
+                      members_mode(call->front, call->connection) == KVAPP_REDIS_STANDALONE
+                          ? "standalone"
+                          : "cluster");
     resp_field_string(&reply, "role", members_is_master(call->front) ? "master" : "replica");
     resp_bulk_string(&reply, "modules");
     put_module_list(&reply);

@@ -28,7 +28,9 @@ static bool is_requested(const struct statistics_section *section,
 
 static void cmd_info(const struct handler_call *call)
 {
+    call->front->redis->info_client = call->connection;
     info_write(call->front, call->request, call->writer);
+    call->front->redis->info_client = NULL;
 }
 
 void info_write(struct front *front, const struct resp_request *request,

@@ -3,6 +3,7 @@
  * acts as a Sentinel, and every master name refers to the leader.
  */
 #include "base/fixed_text.h"
+#include "redis/contacts.h"
 #include "redis/execute.h"
 #include "redis/members.h"
 #include "server/connections/front.h"
@@ -13,8 +14,10 @@ static void put_instance(struct front *front, const struct member_address *membe
                          const char *kind, const struct resp_writer *writer)
 {
     const bool is_reachable = view_of_member(front->node, member->id).is_reachable;
+    const bool is_up =
+        strcmp(kind, "slave") == 0 ? contacts_can_serve(front, member->id) : is_reachable;
     char flags[32]; /* "s_down" keeps clients from using an instance. */
-    (void)snprintf(flags, sizeof flags, "%s%s%s", is_reachable ? "" : "s_down,", kind,
+    (void)snprintf(flags, sizeof flags, "%s%s%s", is_up ? "" : "s_down,", kind,
                    is_reachable ? "" : ",disconnected");
     char id[MEMBER_ID_SIZE];
     members_redis_id(front, member->id, id);

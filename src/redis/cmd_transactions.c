@@ -523,8 +523,9 @@ static void taken(const struct handler_call *call)
         call->redis->lacks_room = false;
         pipeline_batch_clear(&call->redis->transaction.queued);
     }
-    /* The next transaction must not run without the protection that the client asked for. */
-    call->redis->transaction.has_failed_watch |= id == REDIS_KV_FENCE || id == REDIS_WATCH;
+    /* The next transaction must not run unprotected, unless the client sends it elsewhere. */
+    call->redis->transaction.has_failed_watch |=
+        id == REDIS_KV_FENCE || (id == REDIS_WATCH && !redis_is_moved(call->writer->out));
 }
 
 static bool watches(const struct redis_connection *redis)

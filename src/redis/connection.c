@@ -17,6 +17,7 @@
 #include "redis/connection.h"
 
 #include "base/memory.h"
+#include "redis/contacts.h"
 #include "redis/execute.h"
 #include "redis/large_requests/large.h"
 #include "redis/pubsub/large_publish.h"
@@ -325,6 +326,7 @@ void redis_mark_ready(struct client_connection *connection)
 void redis_resume(struct kvapp_node *node)
 {
     struct front *front = front_of(node);
+    contacts_step(front);
     HOOKS_CALL(front, step, front)
     front->redis->gather_ms = 0;
     front->redis->local_bytes = 0;
@@ -496,6 +498,7 @@ void redis_server_init(struct kvapp_node *node)
     list_init(&server->absent_keys.owners);
     hooks_list(server->hook_sets);
     front->redis = server;
+    contacts_init(front);
     HOOKS_CALL(front, init, front)
     port_add_protocol(front->clients, &redis_protocol);
     observe_entries(node, &keyspace_events_observer);
@@ -510,6 +513,7 @@ void redis_server_done(struct kvapp_node *node)
     struct front *front = front_of(node);
     struct redis_server *server = front->redis;
     HOOKS_CALL(front, done, front)
+    contacts_done(front);
     hash_table_done(&server->absent_keys.table);
     buf_done(&server->prepared);
     buf_done(&server->prepared_words);

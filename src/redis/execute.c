@@ -28,7 +28,7 @@ const struct command_rows *const redis_front_rows[] = {
 void redis_execute(struct client_connection *connection, const struct command_row *row,
                    const struct resp_request *request, const struct resp_writer *writer)
 {
-    if (members_mode(connection->front) == KVAPP_REDIS_STANDALONE &&
+    if (members_mode(connection->front, connection) == KVAPP_REDIS_STANDALONE &&
         strcmp(row->group, "cluster") == 0) {
         resp_error(writer, "ERR This instance has cluster support disabled");
         return;
@@ -63,7 +63,9 @@ bool redis_redirect_write(const struct client_connection *connection, const stru
         return false;
     }
     struct member_address leader;
-    if (view_leader(front->node) == 0 || !members_find_leader(front, &leader)) {
+    if (view_leader(front->node) == 0 ||
+        !(connection->is_at_direct_port ? members_find_direct_leader(front, &leader)
+                                        : members_find_leader(front, &leader))) {
         redis_error_of(KV_ERR_NO_LEADER, NULL, writer);
     } else if (front->options->redis_writes == KVAPP_REDIS_MOVED) {
         size_t place = 0;

@@ -163,4 +163,9 @@ void watch_note_revisions(struct redis_connection *redis, const struct resp_requ
 /* Appends the reply to an EXEC that was refused with this error. */
 void transaction_put_aborted(struct slice error, const struct resp_writer *writer);
 
+static inline bool redis_is_moved(const struct buf *reply)
+{
+    return slice_has_prefix(buf_slice(reply), slice_of_string("-MOVED "));
+}
+
 #endif

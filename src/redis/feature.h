@@ -3,6 +3,7 @@
 #define REDIS_FEATURE_H
 
 #include "redis/connection.h"
+#include "redis/contacts.h"
 #include "redis/pubsub/pubsub.h"
 #include "redis/replicas/replication.h"
 #include "server/feature.h"
@@ -16,11 +17,12 @@ extern statistics_rows_fn *const redis_statistics[SECTION_COUNT];
 extern const struct command_rows *const redis_front_rows[];
 
 static const struct feature redis_feature = {
-    .cluster = {.messages = {FRAME_SUBSCRIPTIONS, FRAME_PUBLICATION, FRAME_PUBSUB_PROGRESS},
-                .take_message = pubsub_peers_take_message,
-                .on_peer_connected = pubsub_peers_connected,
-                .on_peer_disconnected = pubsub_peers_disconnected,
-                .on_peer_lost = pubsub_peers_lost,
+    .cluster = {.messages = {FRAME_SUBSCRIPTIONS, FRAME_PUBLICATION, FRAME_PUBSUB_PROGRESS,
+                             FRAME_CONTACT},
+                .take_message = redis_take_peer_message,
+                .on_peer_connected = redis_peer_connected,
+                .on_peer_disconnected = redis_peer_disconnected,
+                .on_peer_lost = redis_peer_lost,
                 .check_private_health = replication_check_health},
     .commands = redis_front_rows,
     .init = redis_server_init,

@@ -3,6 +3,7 @@
  */
 #include "redis/members.h"
 
+#include "redis/contacts.h"
 #include "redis/state/handlers.h"
 #include "server/route.h"
 
@@ -26,25 +27,51 @@ bool members_split_address(const char *peer_address, uint32_t port_offset,
     return true;
 }
 
-static bool describe(const struct front *front, uint64_t id, const char *address,
+void members_announce(const struct contact *contact, uint32_t direct_offset,
+                      struct member_address *member)
+{
+    static const struct contact none;
+    contact = contact != NULL ? contact : &none;
+    if (contact->host[0] != '\0') {
+        memcpy(member->host, contact->host, sizeof member->host);
+    }
+    member->port = contact->port != 0 ? contact->port : member->port;
+    if (direct_offset != 0 && contact->direct_port != 0) {
+        member->port = contact->direct_port;
+    } else if (member->port + direct_offset <= UINT16_MAX) {
+        member->port += direct_offset;
+    }
+}
+
+static bool describe(const struct front *front, uint64_t id, const char *address, bool is_direct,
                      struct member_address *ret_member)
 {
     if (address == NULL ||
         !members_split_address(address, front->config->client_port_offset, ret_member)) {
         return false;
     }
+    const struct contact *contact = contact_find(contacts_known(front), id);
+    members_announce(contact, is_direct && contact != NULL ? contact->direct_offset : 0,
+                     ret_member);
     ret_member->id = id;
     return true;
 }
 
 bool members_find(const struct front *front, uint64_t id, struct member_address *ret_member)
 {
-    return describe(front, id, view_of_member(front->node, id).address, ret_member);
+    return describe(front, id, view_of_member(front->node, id).address, false, ret_member);
 }
 
 bool members_find_leader(const struct front *front, struct member_address *ret_leader)
 {
-    return describe(front, view_leader(front->node), view_leader_address(front->node), ret_leader);
+    return describe(front, view_leader(front->node), view_leader_address(front->node), false,
+                    ret_leader);
+}
+
+bool members_find_direct_leader(const struct front *front, struct member_address *ret_leader)
+{
+    return describe(front, view_leader(front->node), view_leader_address(front->node), true,
+                    ret_leader);
 }
 
 bool members_leader_address(const struct front *front, char ret_address[ADDRESS_SIZE_MAX])
@@ -67,16 +94,14 @@ enum slot_check_mode slot_check_mode(const struct front *front)
                : (enum slot_check_mode)kv_setting(kv, SETTING_CHECK_SLOTS)->number;
 }
 
-enum kvapp_redis_mode members_mode(const struct front *front)
+enum kvapp_redis_mode members_mode(const struct front *front,
+                                   const struct client_connection *connection)
 {
-    return front->shards->is_sharded || slot_check_mode(front) == SLOT_CHECK_ENFORCE
+    const bool forwards =
+        connection != NULL ? route_forwards(connection) : front->shards->has_direct_port;
+    return (front->shards->is_sharded && !forwards) || slot_check_mode(front) == SLOT_CHECK_ENFORCE
                ? KVAPP_REDIS_CLUSTER
                : front->options->redis_mode;
-}
-
-const char *members_redis_mode(const struct front *front)
-{
-    return members_mode(front) == KVAPP_REDIS_STANDALONE ? "standalone" : "cluster";
 }
 
 size_t members_list(const struct front *front, uint64_t excluded,

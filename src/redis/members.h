@@ -7,7 +7,7 @@
 
 #include "server/connections/front.h"
 
-struct front;
+struct contact;
 
 enum {
     MEMBER_ID_SIZE = 41 /* 40 hexadecimal digits, as the ids of Redis servers have, and a zero */
@@ -23,14 +23,22 @@ struct member_address {
 bool members_split_address(const char *peer_address, uint32_t port_offset,
                            struct member_address *member);
 
-/* Finds a member's address. Returns false if there is no such member. */
+/* Turns the address of a client port into the one that clients are told. `contact` may be NULL.
+ * Unless `direct_offset` is 0, that is the address of the direct port. */
+void members_announce(const struct contact *contact, uint32_t direct_offset,
+                      struct member_address *member);
+
+/* Finds a member's announced address. Returns false if there is no such member. */
 bool members_find(const struct front *front, uint64_t id, struct member_address *ret_member);
 
 /* Finds the leader's address. Returns false if this server does not know a leader or its
  * address. */
 bool members_find_leader(const struct front *front, struct member_address *ret_leader);
 
-/* As members_find_leader, but returns the address as text, "host:port". */
+/* The same for its direct port, if it has one. */
+bool members_find_direct_leader(const struct front *front, struct member_address *ret_leader);
+
+/* As members_find_leader, but returns the actual address as text, "host:port". */
 bool members_leader_address(const struct front *front, char ret_address[ADDRESS_SIZE_MAX]);
 
 /* Whether this server reports itself as a master: it is the leader, or --redis-role is master. */
@@ -40,11 +48,10 @@ bool members_is_master(const struct front *front);
  * loaded. */
 enum slot_check_mode slot_check_mode(const struct front *front);
 
-/* Returns the option --redis-mode. Shards always use the mode "cluster". */
-enum kvapp_redis_mode members_mode(const struct front *front);
-
-/* Returns "cluster" or "standalone", as HELLO reports it. */
-const char *members_redis_mode(const struct front *front);
+/* Returns the option --redis-mode, or "cluster" if the connection is redirected to other shards, or
+ * check-slots enforces their rules. `connection` is NULL for a script. */
+enum kvapp_redis_mode members_mode(const struct front *front,
+                                   const struct client_connection *connection);
 
 /* Lists all members except the one with the id `excluded`; 0 excludes none. Returns the count. */
 size_t members_list(const struct front *front, uint64_t excluded,

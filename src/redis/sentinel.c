@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/number.h"
 #include "redis/connection.h"
+#include "redis/contacts.h"
 #include "server/connections/front.h"
 
 /* ---- notifications ---- */
@@ -65,7 +66,7 @@ static void tell(struct front *front, const char *name, const struct member_addr
 static void step(struct front *front)
 {
     struct sentinel *sentinel = &front->redis->sentinel;
-    const uint64_t membership = view_of(front->node).members_index;
+    const uint64_t membership = view_of(front->node).members_index + contacts_version(front);
     const struct member_address before = sentinel->leader;
     if ((view_leader(front->node) == before.id && membership == sentinel->membership) ||
         !members_find_leader(front, &sentinel->leader)) {

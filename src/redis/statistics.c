@@ -7,11 +7,11 @@
 
 static void server_rows(struct front *front, struct renderer *renderer)
 {
-    const bool is_both = members_mode(front) == KVAPP_REDIS_BOTH;
+    const bool is_cluster = members_mode(front, front->redis->info_client) == KVAPP_REDIS_CLUSTER;
     char id[MEMBER_ID_SIZE];
     members_redis_id(front, front->config->id, id);
     const struct statistic rows[] = {
-        {"redis_mode", .text = is_both ? "standalone" : members_redis_mode(front)},
+        {"redis_mode", .text = is_cluster ? "cluster" : "standalone"},
         {"run_id", .text = id},
     };
     RENDER(renderer, rows);
@@ -92,7 +92,8 @@ static void replica_rows(struct front *front, struct renderer *renderer)
 static void cluster_rows(struct front *front, struct renderer *renderer)
 {
     const struct statistic rows[] = {
-        {"cluster_enabled", .value = members_mode(front) != KVAPP_REDIS_STANDALONE},
+        {"cluster_enabled",
+         .value = members_mode(front, front->redis->info_client) != KVAPP_REDIS_STANDALONE},
     };
     RENDER(renderer, rows);
 }

@@ -6,6 +6,7 @@
 #include "io/address.h"
 #include "server/configured_settings.h"
 #include "server/http_port/http_host.h"
+#include "wire/peer_frames/contact.h"
 #include "wire/peer_frames/membership.h"
 
 #include <stdio.h>
@@ -443,6 +444,25 @@ static int check_etcd(const struct kvapp_node_options *options, char *error, siz
     return 0;
 }
 
+static int take_announced_host(const char *text, struct node_config *config, char *error,
+                               size_t error_size)
+{
+    struct slice host = slice_of_string(text != NULL ? text : "");
+    if (host.size > 2 && host.data[0] == '[' && host.data[host.size - 1] == ']') {
+        host = slice_of(host.data + 1, host.size - 2);
+    }
+    text_copy(config->announce_host, sizeof config->announce_host, host);
+    const char *colon = strchr(config->announce_host, ':');
+    const bool has_port = colon != NULL && colon == strrchr(config->announce_host, ':');
+    if (!contact_host_is_valid(host) || has_port ||
+        address_host_is_wildcard(config->announce_host)) {
+        return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                         "--announce-host takes the name or IP address that clients connect to; "
+                         "give a port with --announce-port");
+    }
+    return 0;
+}
+
 /* Clients parse the version as three numbers. */
 static int take_redis_version(const char *version, struct node_config *config, char *error,
                               size_t error_size)
@@ -509,6 +529,9 @@ int node_config_init(const struct kvapp_node_options *options, struct node_confi
     }
     if (err == 0) {
         err = take_redis_version(options->redis_version, &config, error, error_size);
+    }
+    if (err == 0) {
+        err = take_announced_host(options->announce_host, &config, error, error_size);
     }
     if (err == 0) {
         err = check_timing(&config.timing, error, error_size);

@@ -1,6 +1,7 @@
 #include "shards/direct_port.h"
 
 #include "cluster/interface/health.h"
+#include "redis/contacts.h"
 #include "shards/internal.h"
 
 #include <errno.h>
@@ -60,14 +61,36 @@ void direct_port_check_health(const struct front *front, struct health *health)
     }
 }
 
+/* ---- addresses ---- */
+
+static const struct contact_list *contacts_of(const struct front *front, unsigned shard)
+{
+    return shard == front->shards->number ? contacts_known(front)
+                                          : &server_of(front->shards)->dialers[shard].last_contacts;
+}
+
+bool direct_port_member_serves(const struct front *front, unsigned shard, uint64_t id)
+{
+    const struct contact_list *list = contacts_of(front, shard);
+    const struct contact *contact = contact_find(list, id);
+    return contact != NULL ? contact->serves : list->count == 0;
+}
+
 struct member_address direct_port_address(const struct front *front, unsigned shard,
                                           const struct shard_member *member)
 {
     const struct shard_directory *directory = front->shards->directory;
-    const uint32_t offset = directory->count > 1 ? server_of(front->shards)->direct_port.offset : 0;
+    const struct shard_row *row = &directory->rows[shard];
+    /* Clients are sent to the child of a split before it has links, but its parent knows it. */
+    const bool is_newborn =
+        contacts_of(front, shard)->count == 0 && row->has_parent && row->revision == 0;
+    const struct contact *contact =
+        contact_find(contacts_of(front, is_newborn ? row->parent : shard), member->id);
+    const uint32_t offset = contact != NULL && contact->serves
+                                ? contact->direct_offset
+                                : server_of(front->shards)->direct_port.offset;
     struct member_address address = {.id = member->id};
-    CHECK(members_split_address(member->address, directory->rows[shard].client_port_offset,
-                                &address));
-    address.port += address.port + offset <= UINT16_MAX ? offset : 0;
+    CHECK(members_split_address(member->address, row->client_port_offset, &address));
+    members_announce(contact, directory->count > 1 ? offset : 0, &address);
     return address;
 }

@@ -24,7 +24,11 @@ void direct_port_step(struct front *front);
 
 void direct_port_check_health(const struct front *front, struct health *health);
 
-/* Returns the address at which cluster clients reach a member of a shard. */
+/* Whether a member of a shard has said that it can serve reads. It may be down by now. */
+bool direct_port_member_serves(const struct front *front, unsigned shard, uint64_t id);
+
+/* Returns the address at which cluster clients reach a member of a shard. That is its client port
+ * if it serves without a direct port, which another process may have. */
 struct member_address direct_port_address(const struct front *front, unsigned shard,
                                           const struct shard_member *member);
 

@@ -13,6 +13,7 @@
 #include "store/slots/records.h"
 #include "store/slots/shared_items.h"
 #include "wire/native_frames/frame_reader.h"
+#include "wire/peer_frames/contact.h"
 
 /* See the diagram in link.c. */
 enum link_state { LINK_DIALING, LINK_GREETING, LINK_UP, LINK_REFUSING, LINK_CLOSING };
@@ -32,8 +33,11 @@ struct link {
 
     bool has_status;
     struct shard_status status;
-    uint64_t led_ms;         /* when the other side last knew a leader, or when the link began */
-    uint64_t told_directory; /* the newest shard_server.directory_version that was sent */
+    uint64_t led_ms; /* when the other side last knew a leader, or when the link began */
+    struct contact_list contacts; /* that the other side knows; empty: it is too old to send them */
+    uint64_t told_contacts;       /* the newest contacts_version that was sent */
+    uint64_t told_counts;         /* a hash of the last subscriber counts that were sent */
+    uint64_t told_directory;      /* the newest shard_server.directory_version that was sent */
 
     struct io_dial dial;
     struct io_stream *stream;
@@ -51,6 +55,7 @@ struct dialer {
     unsigned failures; /* in a row */
     bool avoids_tls;   /* With --tls allow, the last TLS handshake has failed. */
     struct shard_status last_status;
+    struct contact_list last_contacts; /* from the same member */
 };
 
 /* The copy of the users from another shard, which the leader makes. */
@@ -126,6 +131,7 @@ struct shard_server {
     uint64_t look_ms;           /* as it also does at this time. */
     struct shard_status status; /* the last one that was sent */
     uint64_t status_ms;
+    uint64_t contacts_version; /* at the last look */
     struct users_lag users_lags[SHARDS_MAX];
 
     const struct shard_search_hooks *search_hooks; /* NULL: the server has no search */
@@ -224,6 +230,9 @@ void links_lost(struct link *link, const char *reason);
 void status_step(struct shard_server *server);
 void status_tell(struct link *link);
 int status_take(struct link *link, struct slice payload);
+/* Sends the contacts on a link that does not have them yet. */
+void status_tell_contacts(struct link *link);
+int status_take_contacts(struct link *link, struct slice payload);
 /* Returns the newest version of the users that a shard is known to have. */
 uint64_t status_users_version(const struct shard_server *server, unsigned shard);
 

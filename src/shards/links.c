@@ -60,6 +60,8 @@ int links_take_frame(struct link *link, const struct frame *frame)
     switch (frame->type) {
     case FRAME_SHARD_STATUS:
         return status_take(link, frame->payload);
+    case FRAME_CONTACT:
+        return status_take_contacts(link, frame->payload);
     case FRAME_SHARD_PAGE_REQUEST:
         return user_copy_take_request(link, frame->payload);
     case FRAME_SHARD_PAGE:
@@ -71,6 +73,9 @@ int links_take_frame(struct link *link, const struct frame *frame)
     case FRAME_SHARD_QUERY:
     case FRAME_SHARD_QUERY_RESULT:
         return search == NULL ? KV_ERR_MALFORMED : search->take_frame(link, frame);
+    case FRAME_SUBSCRIPTIONS:
+        return pubsub_shards_take_counts(front_of(link->server->host.node), link->shard,
+                                         frame->payload);
     case FRAME_PUBLICATION:
         return pubsub_shards_receive(link->server->host.node, link->number, frame->payload);
     default:
@@ -88,6 +93,7 @@ void links_lost(struct link *link, const char *reason)
         return;
     }
     struct dialer *dialer = &server->dialers[link->shard];
+    pubsub_shards_forget_counts(front_of(server->host.node), link->shard);
     /* Each member's reason is logged once for an outage. */
     if (reason != NULL &&
         dialer->failures < server->shared.directory->rows[link->shard].member_count) {
@@ -152,6 +158,7 @@ static void check_links(struct shard_server *server, uint64_t now_ms)
             server->look_ms = least(server->look_ms, link->deadline_ms);
         }
         if (link->state == LINK_UP) {
+            status_tell_contacts(link);
             directory_tell(link);
         }
     }

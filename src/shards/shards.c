@@ -5,6 +5,7 @@
 #include "shards/internal.h"
 
 #include "base/memory.h"
+#include "redis/contacts.h"
 #include "shards/slot_check.h"
 
 #include <stdlib.h>
@@ -54,6 +55,7 @@ void shard_server_wake(struct shard_server *server)
 static void look(struct shard_server *server)
 {
     server->has_news = false;
+    server->contacts_version = contacts_version(front_of(server->host.node));
     server->look_ms = shard_now_ms(server) + shard_heartbeat_ms(server);
     links_step(server);
     if (server->shared.directory != NULL) {
@@ -94,6 +96,7 @@ void shards_refresh(struct shards *shards)
 static void do_work(struct shard_server *server)
 {
     if (server->has_news || shard_now_ms(server) >= server->look_ms ||
+        server->contacts_version != contacts_version(front_of(server->host.node)) ||
         (server->shared.directory != NULL &&
          view_leader(server->host.node) != server->status.leader)) {
         look(server);

@@ -6,6 +6,10 @@
 #include "shards/internal.h"
 
 #include "base/amounts.h"
+#include "base/feature_level.h"
+#include "base/hash.h"
+#include "redis/contacts.h"
+#include "redis/pubsub/pubsub_shards.h"
 
 /* ---- this shard ---- */
 
@@ -36,8 +40,19 @@ static struct shard_status own_status(const struct shard_server *server)
     return status;
 }
 
+void status_tell_contacts(struct link *link)
+{
+    const struct front *front = front_of(link->server->host.node);
+    if (link->level >= LEVEL_CONTACTS && link->told_contacts != contacts_version(front)) {
+        link->told_contacts = contacts_version(front);
+        contact_list_encode(contacts_known(front), link_begin_message(link));
+        link_end_message(link);
+    }
+}
+
 void status_tell(struct link *link)
 {
+    status_tell_contacts(link);
     struct shard_status status = own_status(link->server);
     overview_describe_own(link->server, &status);
     shard_status_encode(&status, link_begin_message(link));
@@ -50,6 +65,23 @@ static bool is_news(const struct shard_status *a, const struct shard_status *b)
     return a->leader != b->leader || a->users_version != b->users_version ||
            a->is_serving != b->is_serving || a->offers_users != b->offers_users ||
            a->reachable_count != b->reachable_count;
+}
+
+/* Each server gets a shard's counts once, on the link that it has opened. */
+static void tell_subscriber_counts(struct shard_server *server)
+{
+    struct buf message = {0};
+    pubsub_shards_put_counts(front_of(server->host.node), &message);
+    const uint64_t hash = hash_bytes(message.data, message.size);
+    EACH_LINK (server, link) {
+        if (link->state == LINK_UP && !link->is_outbound && link->level >= LEVEL_CONTACTS &&
+            link->told_counts != hash) {
+            link->told_counts = hash;
+            buf_append_slice(link_begin_message(link), buf_slice(&message));
+            link_end_message(link);
+        }
+    }
+    buf_done(&message);
 }
 
 void status_step(struct shard_server *server)
@@ -65,6 +97,9 @@ void status_step(struct shard_server *server)
                 shard_status_encode(&status, link_begin_message(link));
                 link_end_message(link);
             }
+        }
+        if (server->shared.has_direct_port) {
+            tell_subscriber_counts(server);
         }
     }
     server->look_ms = least(server->look_ms, server->status_ms);
@@ -107,6 +142,23 @@ static const struct shard_status *best_status(const struct shard_server *server,
     return best;
 }
 
+/* Remembers what the best-informed member of a shard has sent. */
+static void note_best(struct shard_server *server, unsigned shard)
+{
+    const struct shard_status *best = best_status(server, shard);
+    if (best != NULL) {
+        server->dialers[shard].last_status = *best;
+        server->dialers[shard].last_contacts = CONTAINER_OF(best, struct link, status)->contacts;
+    }
+}
+
+int status_take_contacts(struct link *link, struct slice payload)
+{
+    const int err = contact_list_decode(payload, &link->contacts);
+    note_best(link->server, link->shard);
+    return err;
+}
+
 int status_take(struct link *link, struct slice payload)
 {
     struct shard_server *server = link->server;
@@ -122,7 +174,7 @@ int status_take(struct link *link, struct slice payload)
     }
     link->has_status = true;
     link->led_ms = link->status.leader != 0 ? shard_now_ms(server) : link->led_ms;
-    dialer->last_status = *best_status(server, link->shard);
+    note_best(server, link->shard);
     if (link->status.users_version > server->users.complete) {
         shard_server_wake(server);
     }

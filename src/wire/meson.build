@@ -16,6 +16,7 @@ wire_sources = files(
     'peer_frames/leases.c',
     'peer_frames/membership.c',
     'peer_frames/peer.c',
+    'peer_frames/contact.c',
     'peer_frames/pubsub.c',
     'peer_frames/quarantine.c',
     'peer_frames/report.c',

@@ -21,6 +21,8 @@ COUNT = 5000
 OTHER_SYNTAX = (b"debug", b"migrate", b"module|loadex", b"replicaof", b"slaveof")
 # Redis has these only since later versions.
 NEWER_OPTIONS = (b"IFEQ", b"IFNE", b"IFDEQ", b"IFDNE")
+NEWER_TIPS = {b"client|setname", b"config|resetstat", b"config|rewrite", b"latency|reset",
+              b"msetnx", b"randomkey", b"scan"}
 NEWER_ARITY = {b"zrank", b"zrevrank"}
 NEWER_SYNTAX = NEWER_ARITY | {b"client|kill", b"hscan", b"zscan", b"xadd", b"xreadgroup", b"xtrim",
                               b"zinter", b"zinterstore", b"zunion", b"zunionstore"}
@@ -171,6 +173,32 @@ def command_info_equals_that_of_redis(env):
            *wrong[:10])
 
 
+def routing(info: list[Any]) -> tuple[list[bytes], list[Any]]:
+    """Returns a command's routing tips, and where its keys are and how it uses them."""
+    specs = [dict(zip(spec[::2], spec[1::2])) for spec in info[8]]
+    return ([tip for tip in info[7] if b"_policy:" in tip],
+            [(sorted(set(spec[b"flags"]) - {b"variable_flags"}), spec[b"begin_search"],
+              spec[b"find_keys"]) for spec in specs])
+
+
+@case(timeout=60)
+def command_info_routes_requests_like_that_of_redis(env):
+    cluster, redis = sides(env)
+    try:
+        with resp.Connection(cluster.client_addresses[0]) as ours, \
+                resp.Connection(redis.address) as theirs:
+            names = set(ours.ask("COMMAND", "LIST")) & set(theirs.ask("COMMAND", "LIST"))
+            expect(len(names) > 200, "commands that both have", names)
+            pairs = {name: [routing(side.ask("COMMAND", "INFO", name)[0])
+                            for side in (theirs, ours)] for name in names}
+    finally:
+        redis.stop()
+    expect_equal({name for name, pair in pairs.items() if pair[0][0] != pair[1][0]}, NEWER_TIPS)
+    # kvapp refuses MIGRATE, and its PFCOUNT never writes.
+    expect_equal({name for name, pair in pairs.items() if pair[0][1] != pair[1][1]},
+                 {b"migrate", b"pfcount"})
+
+
 @case(timeout=60)
 def command_docs_have_the_syntax_of_redis(env):
     cluster, redis = sides(env)
@@ -207,7 +235,7 @@ def syntax(argument):
     inner = [syntax(each) for each in fields.get(b"arguments", [])
              if dict(each).get(b"token") not in NEWER_OPTIONS]
     return (None if inner else fields[b"name"], fields[b"type"], fields.get(b"token"),
-            sorted(fields.get(b"flags", [])), b"key_spec_index" in fields, inner)
+            sorted(fields.get(b"flags", [])), fields.get(b"key_spec_index"), inner)
 
 
 def syntax_lines(address, lines):

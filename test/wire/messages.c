@@ -25,7 +25,8 @@ STATIC_CHECK((int)MESSAGE_ADMISSION_RESPONSE == (int)FRAME_ADMISSION_RESPONSE,
 bool message_kind_is_known(int kind)
 {
     return (kind >= 0 && kind <= MESSAGE_SHARD_QUERY_RESULT) ||
-           (kind >= MESSAGE_ASSIGNMENT_REQUEST && kind < MESSAGE_KIND_COUNT);
+           (kind >= MESSAGE_ASSIGNMENT_REQUEST && kind <= MESSAGE_ASSIGNMENT_RESPONSE) ||
+           kind == MESSAGE_CONTACTS;
 }
 
 /* ---- random contents ---- */

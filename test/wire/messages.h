@@ -13,6 +13,7 @@
 #include "wire/native_frames/native.h"
 #include "wire/native_frames/timeline.h"
 #include "wire/peer_frames/assignment.h"
+#include "wire/peer_frames/contact.h"
 #include "wire/peer_frames/forward.h"
 #include "wire/peer_frames/leases.h"
 #include "wire/peer_frames/peer.h"
@@ -97,6 +98,7 @@ enum message_kind {
     MESSAGE_SHARD_QUERY_RESULT,
     MESSAGE_ASSIGNMENT_REQUEST = FRAME_ASSIGNMENT_REQUEST,
     MESSAGE_ASSIGNMENT_RESPONSE,
+    MESSAGE_CONTACTS = FRAME_CONTACT,
     MESSAGE_KIND_COUNT,
 };
 
@@ -152,6 +154,7 @@ struct message {
         struct found_response found_answer;
         struct shard_hello shard_hello;
         struct shard_status shard_status;
+        struct contact_list contacts;
         struct shard_directory_notice shard_directory;
         struct shard_page_request page_request;
         struct shard_page page;

@@ -37,6 +37,20 @@ static void any_status(struct prng *prng, struct shard_status *status)
                    prng_chance(prng, 1, 2) ? "" : "https://db1:9080");
 }
 
+static void any_contacts(struct prng *prng, struct contact_list *list)
+{
+    list->count = prng_between(prng, 0, CONTACTS_MAX);
+    for (struct contact *contact = list->at; contact < list->at + list->count; contact++) {
+        contact->id = prng_next(prng);
+        contact->serves = prng_chance(prng, 1, 2);
+        contact->direct_offset = (uint16_t)prng_next(prng);
+        contact->port = (uint16_t)prng_next(prng);
+        contact->direct_port = (uint16_t)prng_next(prng);
+        (void)snprintf(contact->host, sizeof contact->host, "%s",
+                       prng_chance(prng, 1, 2) ? "" : "db1.example");
+    }
+}
+
 static struct placement any_placement(struct prng *prng)
 {
     struct placement placement = {.shard = (uint32_t)prng_between(prng, 0, SHARDS_MAX - 1)};
@@ -121,6 +135,9 @@ void shard_message_random(struct prng *prng, struct buf *arena, struct message *
     case MESSAGE_SHARD_RELAY:
         message->relay = (struct shard_relay){first, second, text, bytes};
         break;
+    case MESSAGE_CONTACTS:
+        any_contacts(prng, &message->contacts);
+        break;
     case MESSAGE_ASSIGNMENT_REQUEST:
         any_assignment_request(prng, arena, &message->assignment);
         break;
@@ -165,6 +182,9 @@ void shard_message_encode(const struct message *message, struct buf *out)
     case MESSAGE_SHARD_RELAY:
         shard_relay_encode(&message->relay, out);
         break;
+    case MESSAGE_CONTACTS:
+        contact_list_encode(&message->contacts, out);
+        break;
     case MESSAGE_ASSIGNMENT_REQUEST:
         assignment_request_encode(&message->assignment, out);
         break;
@@ -197,6 +217,8 @@ int shard_message_decode(struct slice payload, struct message *message)
         return shard_page_decode(payload, &message->page);
     case MESSAGE_SHARD_RELAY:
         return shard_relay_decode(payload, &message->relay);
+    case MESSAGE_CONTACTS:
+        return contact_list_decode(payload, &message->contacts);
     case MESSAGE_ASSIGNMENT_REQUEST:
         return assignment_request_decode(payload, &message->assignment);
     case MESSAGE_ASSIGNMENT_RESPONSE:
@@ -212,6 +234,19 @@ int shard_message_decode(struct slice payload, struct message *message)
 
 #define NUMBER(from, field) text_put_number(out, #field, (uint64_t)(from)->field)
 #define BYTES(from, field) text_put_bytes(out, #field, (from)->field)
+
+static void contacts_text(const struct contact_list *list, struct buf *out)
+{
+    NUMBER(list, count);
+    for (const struct contact *contact = list->at; contact < list->at + list->count; contact++) {
+        NUMBER(contact, id);
+        NUMBER(contact, serves);
+        NUMBER(contact, direct_offset);
+        NUMBER(contact, port);
+        NUMBER(contact, direct_port);
+        text_put_bytes(out, "host", slice_of_string(contact->host));
+    }
+}
 
 static void status_text(const struct shard_status *status, struct buf *out)
 {
@@ -314,6 +349,9 @@ void shard_message_text(const struct message *message, struct buf *out)
         NUMBER(&message->relay, users_version);
         BYTES(&message->relay, user);
         BYTES(&message->relay, command);
+        break;
+    case MESSAGE_CONTACTS:
+        contacts_text(&message->contacts, out);
         break;
     case MESSAGE_ASSIGNMENT_REQUEST:
         assignment_request_text(&message->assignment, out);

@@ -618,6 +618,9 @@ static void record_snapshot(struct buf *out)
     message = (struct message){.kind = MESSAGE_INTRODUCTION};
     message.introduction = (struct introduction){1000, slice_of_string("db2:8080,db4:8080")};
     record(out, "introduction", "entry 1000 has two members", &message);
+    message = (struct message){.kind = MESSAGE_CONTACTS, .contacts.count = 1};
+    message.contacts.at[0] = (struct contact){2, true, 3000, 19080, 0, "db2.example"};
+    record(out, "contacts", "node 2 serves behind NAT", &message);
     message = (struct message){.kind = MESSAGE_SPLIT_NOTICE, .split = {SPLIT_RELEASE, 1000, 77, 0}};
     record(out, "split_notice", "the child of a split begins after entry 1000", &message);
     message = (struct message){.kind = MESSAGE_DISPUTE_NOTICE, .dispute = {1000, DISPUTE_AGREES}};

@@ -195,7 +195,12 @@ static void cmd_publish(const struct handler_call *call)
         .source = FROM_SCRIPT,
     };
     large_publish_resolve(call->redis, &message);
-    resp_integer(call->writer, (int64_t)pubsub_publish(call->front, message));
+    const uint64_t elsewhere =
+        route_forwards(call->connection) && message.publication.kind == CHANNEL_PLAIN
+            ? subscriptions_receivers(&pubsub_of(call->front)->shards.foreign, CHANNEL_PLAIN,
+                                      message.publication.channel)
+            : 0;
+    resp_integer(call->writer, (int64_t)(pubsub_publish(call->front, message) + elsewhere));
 }
 
 /* ---- taking requests ---- */
@@ -310,11 +315,55 @@ const struct redis_hooks pubsub_hooks = {
 
 /* ---- PUBSUB: scripts call these functions too, without a connection ---- */
 
+/* Cluster clients add up the replies of all nodes, so each must count only its own subscribers. */
+static bool counts_only_own(const struct handler_call *call)
+{
+    const struct shards *shards = call->front->shards;
+    return shards->has_direct_port ? call->connection->is_at_direct_port : shards->is_sharded;
+}
+
+static uint64_t count_subscribers(const struct handler_call *call, enum channel_kind kind,
+                                  struct slice name)
+{
+    const struct subscriptions *all = subscriptions_of(call->front);
+    if (counts_only_own(call)) {
+        return subscriptions_count_own(all, kind, name);
+    }
+    const struct subscriptions *foreign = &pubsub_of(call->front)->shards.foreign;
+    return subscriptions_count(all, kind, name) +
+           (route_forwards(call->connection) ? subscriptions_count(foreign, kind, name) : 0);
+}
+
+/* Returns how many channels of a kind have subscribers and match the glob, and appends their names.
+ * `glob` and `names` may be NULL. */
+static size_t list_channels(const struct handler_call *call, enum channel_kind kind,
+                            struct glob *glob, const struct resp_writer *names)
+{
+    const struct subscriptions *own = subscriptions_of(call->front);
+    const struct subscriptions *const tables[] = {own, &pubsub_of(call->front)->shards.foreign};
+    size_t count = 0;
+    for (size_t i = 0; i < 1U + route_forwards(call->connection); i++) {
+        LIST_EACH (const struct channel, channel, &tables[i]->active[kind], active) {
+            const struct slice name = channel_name(channel);
+            const bool is_listed = tables[i] == own
+                                       ? channel->subscriber_count > 0 || !counts_only_own(call)
+                                       : subscriptions_count(own, kind, name) == 0;
+            if (!is_listed || (glob != NULL && !glob_fits(glob, name))) {
+                continue;
+            }
+            if (names != NULL) {
+                resp_bulk(names, name);
+            }
+            count++;
+        }
+    }
+    return count;
+}
+
 static void cmd_pubsub_channels(const struct handler_call *call)
 {
     const struct resp_request *request = call->request;
     const enum channel_kind kind = call->row->variant;
-    const struct list *all = &subscriptions_of(call->front)->active[kind];
     if (request->count > 3) {
         refuse_subcommand(request, "PUBSUB", call->writer);
         return;
@@ -328,13 +377,7 @@ static void cmd_pubsub_channels(const struct handler_call *call)
     struct glob *glob = request->count == 3 ? glob_new(request->arguments[2]) : NULL;
     struct buf names = {0};
     const struct resp_writer name_writer = {.out = &names, .version = call->writer->version};
-    size_t count = 0;
-    LIST_EACH (const struct channel, channel, all, active) {
-        if (glob == NULL || glob_fits(glob, channel_name(channel))) {
-            resp_bulk(&name_writer, channel_name(channel));
-            count++;
-        }
-    }
+    const size_t count = list_channels(call, kind, glob, &name_writer);
     glob_free(glob);
     resp_array(call->writer, count);
     buf_append_slice(call->writer->out, buf_slice(&names));
@@ -348,15 +391,16 @@ static void cmd_pubsub_numsub(const struct handler_call *call)
     for (size_t i = 2; i < call->request->count; i++) {
         const struct slice name = call->request->arguments[i];
         resp_bulk(call->writer, name);
-        resp_integer(call->writer,
-                     (int64_t)subscriptions_count(subscriptions_of(call->front), kind, name));
+        resp_integer(call->writer, (int64_t)count_subscribers(call, kind, name));
     }
 }
 
 static void cmd_pubsub_numpat(const struct handler_call *call)
 {
-    resp_integer(call->writer,
-                 (int64_t)subscriptions_of(call->front)->active_count[CHANNEL_PATTERN]);
+    const size_t count = call->front->shards->is_sharded
+                             ? list_channels(call, CHANNEL_PATTERN, NULL, NULL)
+                             : subscriptions_of(call->front)->active_count[CHANNEL_PATTERN];
+    resp_integer(call->writer, (int64_t)count);
 }
 
 /* ---- rows ---- */

@@ -210,6 +210,7 @@ void pubsub_init(struct front *front)
     list_init(&pubsub->awaiting_rules);
     list_init(&pubsub->behind);
     pubsub_peers_init(front);
+    pubsub_shards_init(front);
 }
 
 void pubsub_done(struct front *front)

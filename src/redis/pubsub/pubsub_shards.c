@@ -10,7 +10,8 @@ enum {
     WINDOW_PARTS = 4,
     BACKLOG_FULL = 1024 * 1024,    /* bytes after which clients wait, */
     BACKLOG_MAX = 8 * 1024 * 1024, /* and after which messages are dropped */
-    STALLED_MS = 1000,             /* how long clients and messages wait for a shard */
+    COUNTS_SIZE_MAX = 64 * 1024,
+    STALLED_MS = 1000, /* how long clients and messages wait for a shard */
 };
 
 struct arriving_message {
@@ -215,11 +216,72 @@ size_t pubsub_shards_memory(const struct front *front)
     return size;
 }
 
+/* ---- subscriber counts ---- */
+
+void pubsub_shards_put_counts(const struct front *front, struct buf *out)
+{
+    struct buf changes = {0};
+    uint32_t count = 0;
+    for (enum channel_kind kind = 0; kind < CHANNEL_KINDS; kind++) {
+        LIST_EACH (const struct channel, channel, &pubsub_of(front)->subscriptions.active[kind],
+                   active) {
+            if (changes.size >= COUNTS_SIZE_MAX) {
+                break;
+            }
+            const uint64_t subscribers = channel->subscriber_count + channel->remote_count;
+            subscription_change_encode(
+                &(struct subscription_change){(uint32_t)subscribers, kind, channel_name(channel)},
+                &changes);
+            count++;
+        }
+    }
+    subscriptions_message_encode(&(struct subscriptions_message){.is_first = true,
+                                                                 .count = count,
+                                                                 .changes = buf_slice(&changes)},
+                                 out);
+    buf_done(&changes);
+}
+
+void pubsub_shards_forget_counts(struct front *front, unsigned shard)
+{
+    struct pubsub_shards *own = own_of(front);
+    (void)subscriptions_forget_remote(&own->foreign, &own->subscribers_of[shard], SIZE_MAX);
+    (void)subscriptions_settle(&own->foreign, SIZE_MAX);
+}
+
+int pubsub_shards_take_counts(struct front *front, unsigned shard, struct slice payload)
+{
+    struct pubsub_shards *own = own_of(front);
+    struct subscriptions_message message;
+    if (subscriptions_message_decode(payload, &message) != 0 || !message.is_first) {
+        return KV_ERR_MALFORMED;
+    }
+    pubsub_shards_forget_counts(front, shard);
+    struct subscription_change change;
+    for (struct reader changes = reader_of(message.changes);
+         subscription_change_next(&changes, &change);) {
+        subscriptions_set_remote(&own->foreign, &own->subscribers_of[shard], &change);
+    }
+    return 0;
+}
+
+/* ---- start and end ---- */
+
+void pubsub_shards_init(struct front *front)
+{
+    subscriptions_init(&own_of(front)->foreign);
+    for (unsigned shard = 0; shard < SHARDS_MAX; shard++) {
+        remote_server_init(&own_of(front)->subscribers_of[shard]);
+    }
+}
+
 void pubsub_shards_done(struct front *front)
 {
     struct pubsub_shards *own = own_of(front);
     for (unsigned shard = 0; shard < SHARDS_MAX; shard++) {
         message_queue_done(&own->backlogs[shard].queue);
+        pubsub_shards_forget_counts(front, shard);
     }
+    subscriptions_done(&own->foreign);
     buf_done(&own->arriving); /* All links are closed, so it is empty. */
 }

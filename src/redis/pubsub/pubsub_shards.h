@@ -4,11 +4,16 @@
  *
  * Messages wait in a backlog for each shard, and enter the link in parts, so that the link's
  * heartbeats never wait long. Publishers wait for a slow shard only while it makes progress.
+ *
+ * For PUBSUB and the reply to PUBLISH, a server also gets the subscriber counts of each other
+ * shard. They are a heartbeat old, and incomplete above 64 KiB, so they never decide where a
+ * message goes.
  */
 #ifndef REDIS_PUBSUB_PUBSUB_SHARDS_H
 #define REDIS_PUBSUB_PUBSUB_SHARDS_H
 
 #include "redis/pubsub/message_queue.h"
+#include "redis/state/subscriptions.h"
 
 struct front;
 struct kvapp_node;
@@ -27,6 +32,9 @@ struct pubsub_shards {
     struct shard_backlog backlogs[SHARDS_MAX];
     bool has_backlog;
     struct buf arriving; /* for each link with an incomplete message: struct arriving_message */
+    struct subscriptions
+        foreign; /* those of the other shards, each of which counts as one server */
+    struct remote_server subscribers_of[SHARDS_MAX];
 };
 
 void pubsub_shards_send(struct front *front, const struct pubsub_message *message);
@@ -34,6 +42,7 @@ void pubsub_shards_send(struct front *front, const struct pubsub_message *messag
 /* Whether a shard has to catch up before clients should publish more. */
 bool pubsub_shards_are_full(const struct front *front);
 
+void pubsub_shards_init(struct front *front);
 void pubsub_shards_step(struct front *front);
 size_t pubsub_shards_memory(const struct front *front);
 void pubsub_shards_done(struct front *front);
@@ -42,5 +51,11 @@ void pubsub_shards_done(struct front *front);
  * closed. The first returns as a frame_reader_fn does. */
 int pubsub_shards_receive(struct kvapp_node *node, uint64_t link, struct slice payload);
 void pubsub_shards_forget(struct kvapp_node *node, uint64_t link);
+
+/* For src/shards: appends a FRAME_SUBSCRIPTIONS with the counts of this shard, takes the payload of
+ * another shard's, or forgets that. */
+void pubsub_shards_put_counts(const struct front *front, struct buf *out);
+int pubsub_shards_take_counts(struct front *front, unsigned shard, struct slice payload);
+void pubsub_shards_forget_counts(struct front *front, unsigned shard);
 
 #endif

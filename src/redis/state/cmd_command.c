@@ -1,6 +1,6 @@
 /*
  * COMMAND and its subcommands, which describe the commands in the table. The replies have the form
- * of redis-server 7.0.15, without its tips and history, which the table does not have.
+ * of redis-server 7.0.15, without its history, which the table does not have.
  *
  * COMMAND INFO describes a command by an array:
  *
@@ -12,6 +12,7 @@
 #include "base/assert.h"
 #include "base/glob.h"
 #include "base/limits.h"
+#include "redis/state/command_routing.h"
 #include "store/users/check.h"
 #include "store/users/command_set.h"
 #include "store/values/value_kind.h"
@@ -123,64 +124,6 @@ static void put_categories(const struct command_row *row, const struct resp_writ
     }
 }
 
-/* Begins the description of "begin_search" or "find_keys", the two steps by which a client finds
- * the keys in a request. The caller appends the map for "spec". */
-static void begin_search(const struct resp_writer *writer, const char *step, const char *type)
-{
-    resp_bulk_string(writer, step);
-    resp_map(writer, 2);
-    resp_field_string(writer, "type", type);
-    resp_bulk_string(writer, "spec");
-}
-
-/* Appends what a command does with a key: as "RW access update" says, three flags. */
-static void put_key_flags(const char *flags, const struct resp_writer *writer)
-{
-    struct slice flag;
-    size_t count = 0;
-    for (const char *rest = flags; slice_next_word(&rest, &flag);) {
-        count++;
-    }
-    resp_set(writer, count);
-    for (const char *rest = flags; slice_next_word(&rest, &flag);) {
-        resp_status_of(writer, flag);
-    }
-}
-
-/* Describes all keys of a command as one range, with the flags of the first key. */
-static void put_key_specifications(const struct command_row *row, const struct resp_writer *writer)
-{
-    const struct fixed_keys keys = command_row_fixed_keys(row);
-    if (keys.first == 0) {
-        resp_set(writer, 0);
-        return;
-    }
-    resp_set(writer, 1);
-    resp_map(writer, 3);
-    resp_bulk_string(writer, "flags");
-    put_key_flags(access_key_use(row, NULL, 0, 0), writer);
-    begin_search(writer, "begin_search", "index");
-    resp_map(writer, 1);
-    resp_field_integer(writer, "index", keys.first);
-    begin_search(writer, "find_keys", "range");
-    resp_map(writer, 3);
-    /* The place of the last key, counted from the first key; a negative one is counted from the
-     * end. */
-    resp_field_integer(writer, "lastkey", keys.last < 0 ? keys.last : keys.last - keys.first);
-    resp_field_integer(writer, "keystep", keys.step);
-    resp_field_integer(writer, "limit", 0);
-}
-
-/* A search names no keys, so a client that cached its result would get no invalidation. */
-static void put_tips(const struct command_row *row, const struct resp_writer *writer)
-{
-    const bool is_search = (row->flags & ROW_READS) != 0 && strcmp(row->group, SEARCH_MODULE) == 0;
-    resp_set(writer, is_search ? 1 : 0);
-    if (is_search) {
-        resp_bulk_string(writer, "dont_cache");
-    }
-}
-
 /* Appends a command's description for COMMAND INFO without its last element, the subcommands. */
 static void put_info_alone(const struct command_row *row, const struct resp_writer *writer)
 {
@@ -193,8 +136,8 @@ static void put_info_alone(const struct command_row *row, const struct resp_writ
     resp_integer(writer, keys.last);
     resp_integer(writer, keys.step);
     put_categories(row, writer);
-    put_tips(row, writer);
-    put_key_specifications(row, writer);
+    routing_put_tips(row, writer);
+    routing_put_key_specs(row, writer);
 }
 
 static void put_info(const struct redis_index *index, const struct command_row *row,
@@ -393,7 +336,7 @@ static void describe_keys(const struct redis_index *index, const struct resp_req
             }
             resp_bulk(writer, inner.arguments[key_places_at(&places, i)]);
             if (has_flags) {
-                put_key_flags(access_key_use(row, inner.arguments, inner.count, i), writer);
+                routing_put_key_flags(access_key_use(row, inner.arguments, inner.count, i), writer);
             }
         }
     }

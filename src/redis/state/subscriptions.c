@@ -239,6 +239,13 @@ uint64_t subscriptions_count(const struct subscriptions *subscriptions, enum cha
     return channel == NULL ? 0 : channel->subscriber_count + channel->remote_count;
 }
 
+uint64_t subscriptions_count_own(const struct subscriptions *subscriptions, enum channel_kind kind,
+                                 struct slice name)
+{
+    const struct channel *channel = find_channel(subscriptions, kind, name);
+    return channel == NULL ? 0 : channel->subscriber_count;
+}
+
 uint64_t subscriptions_receivers(struct subscriptions *subscriptions, enum channel_kind kind,
                                  struct slice name)
 {

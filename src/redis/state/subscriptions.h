@@ -131,6 +131,10 @@ const struct channel *subscriptions_match(struct subscriptions *subscriptions,
 uint64_t subscriptions_count(const struct subscriptions *subscriptions, enum channel_kind kind,
                              struct slice name);
 
+/* The same for this server alone. */
+uint64_t subscriptions_count_own(const struct subscriptions *subscriptions, enum channel_kind kind,
+                                 struct slice name);
+
 /* Returns how many clients of all servers a message goes to now. */
 uint64_t subscriptions_receivers(struct subscriptions *subscriptions, enum channel_kind kind,
                                  struct slice name);

@@ -1,6 +1,7 @@
 #include "redis/state/syntax.h"
 
 #include "base/assert.h"
+#include "redis/state/command_routing.h"
 #include "redis/state/handlers.h"
 
 #include <ctype.h>
@@ -158,9 +159,17 @@ static void put_name(const struct syntax_argument *argument, const struct resp_w
     resp_bulk(writer, slice_of(lower, size));
 }
 
-static void put_arguments(const char *text, const struct resp_writer *writer);
+/* Assigns the keys of a syntax to the command's key specifications. */
+struct key_spec_cursor {
+    size_t index;
+    size_t count;
+};
 
-static void put_argument(const struct syntax_argument *argument, const struct resp_writer *writer)
+static void put_arguments(const char *text, struct key_spec_cursor *specs,
+                          const struct resp_writer *writer);
+
+static void put_argument(const struct syntax_argument *argument, struct key_spec_cursor *specs,
+                         const struct resp_writer *writer)
 {
     struct slice type = syntax_type(argument);
     const bool is_pattern = slice_equal_string(type, "keys");
@@ -176,8 +185,10 @@ static void put_argument(const struct syntax_argument *argument, const struct re
     resp_bulk_string(writer, "name");
     put_name(argument, writer);
     resp_field(writer, "type", is_pattern ? slice_of_string("pattern") : type);
-    if (is_key) { /* The table has one key specification for all keys of a command. */
-        resp_field_integer(writer, "key_spec_index", 0);
+    if (is_key) {
+        specs->index = is_pattern ? 1 : specs->index; /* All patterns of SORT share one. */
+        resp_field_integer(writer, "key_spec_index", (int64_t)specs->index);
+        specs->index += specs->index + 1 < specs->count;
     }
     if (has_token) {
         resp_field(writer, "token", argument->token);
@@ -197,11 +208,12 @@ static void put_argument(const struct syntax_argument *argument, const struct re
     }
     if (argument->group != NULL) {
         resp_bulk_string(writer, "arguments");
-        put_arguments(argument->group, writer);
+        put_arguments(argument->group, specs, writer);
     }
 }
 
-static void put_arguments(const char *text, const struct resp_writer *writer)
+static void put_arguments(const char *text, struct key_spec_cursor *specs,
+                          const struct resp_writer *writer)
 {
     struct syntax_argument argument;
     size_t count = 0;
@@ -210,11 +222,12 @@ static void put_arguments(const char *text, const struct resp_writer *writer)
     }
     resp_array(writer, count);
     for (const char *at = text; syntax_next(&at, &argument);) {
-        put_argument(&argument, writer);
+        put_argument(&argument, specs, writer);
     }
 }
 
 void redis_put_arguments(const struct command_row *row, const struct resp_writer *writer)
 {
-    put_arguments(row->syntax, writer);
+    put_arguments(row->syntax, &(struct key_spec_cursor){.count = routing_key_spec_count(row)},
+                  writer);
 }

@@ -241,8 +241,8 @@ size_t server_check_options(const struct options *options, server_mistake_fn mis
 {
     struct judge judge = {.options = options, .mistake = mistake, .context = context};
     static const enum option_id alone[] = {
-        OPTION_READS,      OPTION_DATA_DIR,   OPTION_HTTP_HOST,    OPTION_HTTP_URL,
-        OPTION_HTTP_NAMES, OPTION_AUDIT_KEYS, OPTION_REDIS_VERSION};
+        OPTION_READS,      OPTION_DATA_DIR,   OPTION_HTTP_HOST,     OPTION_HTTP_URL,
+        OPTION_HTTP_NAMES, OPTION_AUDIT_KEYS, OPTION_REDIS_VERSION, OPTION_ANNOUNCE_HOST};
     struct node_config config;
     bool is_known = false;
     (void)server_options_check_timing(options, report_named, &judge);

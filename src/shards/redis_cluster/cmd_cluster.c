@@ -1,9 +1,11 @@
 /* Redis's "cluster" commands, which describe the shards. */
 #include "base/amounts.h"
+#include "redis/contacts.h"
 #include "redis/execute.h"
 #include "redis/members.h"
 #include "server/connections/front.h"
 #include "shards/direct_port.h"
+#include "shards/overview.h"
 #include "shards/shards.h"
 #include "store/encoding/shard_directory.h"
 
@@ -22,6 +24,7 @@ struct topology_node {
     char id[MEMBER_ID_SIZE];
     bool is_self;
     bool is_reachable;
+    bool serves; /* It is reachable, and has its data. */
 };
 
 struct topology_shard {
@@ -51,6 +54,13 @@ static bool topology_next_range(const struct front *front, struct slot_range *ra
     return is_first;
 }
 
+static unsigned port_of(const char *address)
+{
+    struct member_address parts;
+    CHECK(members_split_address(address, 0, &parts));
+    return parts.port;
+}
+
 static void describe_only_shard(const struct front *front, struct topology_shard *shard)
 {
     const struct group_view view = view_of(front->node);
@@ -63,10 +73,11 @@ static void describe_only_shard(const struct front *front, struct topology_shard
         const uint64_t id = members[i].id;
         struct topology_node *node = &shard->nodes[i];
         node->address = members[i];
-        node->peer_port = members[i].port - front->config->client_port_offset;
+        node->peer_port = port_of(view_of_member(front->node, id).address);
         members_format_id(view.cluster_id, id, node->id);
         node->is_self = id == front->config->id;
         node->is_reachable = view_of_member(front->node, id).is_reachable;
+        node->serves = contacts_can_serve(front, id);
         shard->primary = id == view_leader(front->node) ? i : shard->primary;
     }
 }
@@ -89,12 +100,12 @@ static void describe_row(const struct front *front, unsigned number, struct topo
         }
         shard->primary = member == view.primary ? shard->count : shard->primary;
         struct topology_node *node = &shard->nodes[shard->count++];
-        CHECK(members_split_address(member->address, 0, &node->address));
-        node->peer_port = node->address.port;
+        node->peer_port = port_of(member->address);
         node->address = direct_port_address(front, number, member);
         members_format_id(name, member->id, node->id);
         node->is_self = number == front->shards->number && member->id == front->config->id;
         node->is_reachable = view.is_linked && shard_status_reaches(&view.status, member->id);
+        node->serves = node->is_reachable && direct_port_member_serves(front, number, member->id);
     }
 }
 
@@ -121,6 +132,27 @@ static void describe_own(const struct front *front, struct topology_shard *ret_s
 
 /* ---- CLUSTER INFO ---- */
 
+/* The slots that are unavailable. Those of a shard without a leader have only probably failed,
+ * because an election may be under way. */
+struct failed_slots {
+    unsigned certain;
+    unsigned probable;
+};
+
+static struct failed_slots count_failed_slots(const struct front *front, bool has_own_primary)
+{
+    const struct shard_directory *directory = front->shards->directory;
+    struct failed_slots failed = {.certain = has_own_primary ? 0 : SLOTS};
+    for (unsigned shard = 0; directory != NULL && shard < directory->count; shard++) {
+        const struct shard_overview overview = shards_overview(front->shards, shard);
+        if (!shard_overview_serves(&overview)) {
+            *(overview.state == SHARD_NO_LEADER ? &failed.probable : &failed.certain) +=
+                shard_directory_count_slots(directory, shard);
+        }
+    }
+    return failed;
+}
+
 /* With shards, the state is ok while one is down, or new clients would refuse to use the others. */
 static void cmd_cluster_info(const struct handler_call *call)
 {
@@ -135,15 +167,16 @@ static void cmd_cluster_info(const struct handler_call *call)
     }
     describe_own(front, &shard);
     const bool is_ok = has_primary(&shard);
+    const struct failed_slots failed = count_failed_slots(front, is_ok);
     struct buf text = {0};
     buf_print(&text, "cluster_enabled:1\r\ncluster_state:%s\r\ncluster_slots_assigned:%d\r\n",
               is_ok ? "ok" : "fail", SLOTS);
     buf_print(&text,
-              "cluster_slots_ok:%d\r\ncluster_slots_pfail:0\r\ncluster_slots_fail:%d\r\n"
+              "cluster_slots_ok:%u\r\ncluster_slots_pfail:%u\r\ncluster_slots_fail:%u\r\n"
               "cluster_known_nodes:%zu\r\ncluster_size:%zu\r\ncluster_current_epoch:%" PRIu64
               "\r\ncluster_my_epoch:%" PRIu64 "\r\n",
-              is_ok ? SLOTS : 0, is_ok ? 0 : SLOTS, node_count, topology_count(front), newest_epoch,
-              shard.epoch);
+              SLOTS - failed.certain - failed.probable, failed.probable, failed.certain, node_count,
+              topology_count(front), newest_epoch, shard.epoch);
     put_text_and_free(call->writer, &text);
 }
 
@@ -175,7 +208,7 @@ static void put_node_line(const struct front *front, unsigned number,
     const bool leads = index == shard->primary;
     buf_print(out, "%s %s:%u@%u %s%s%s %s 0 0 %" PRIu64 " %s", node->id, node->address.host,
               node->address.port, node->peer_port, node->is_self ? "myself," : "",
-              leads ? "master" : "slave", leads || node->is_reachable ? "" : ",fail",
+              leads ? "master" : "slave", leads || node->serves ? "" : ",fail",
               leads || !has_primary(shard) ? "-" : shard->nodes[shard->primary].id, shard->epoch,
               node->is_reachable ? "connected" : "disconnected");
     for (struct slot_range range = {0}; leads && topology_next_range(front, &range);) {
@@ -258,7 +291,7 @@ static const struct topology_node *node_at(const struct topology_shard *shard, s
     return &shard->nodes[place == 0 ? shard->primary : place - (place <= shard->primary)];
 }
 
-/* Clients try every replica that is listed, so unreachable ones are left out. */
+/* Clients try every replica that is listed, so those that cannot serve are left out. */
 static void put_range(const struct resp_writer *writer, const struct slot_range *range,
                       const struct topology_shard *shard)
 {
@@ -266,7 +299,7 @@ static void put_range(const struct resp_writer *writer, const struct slot_range 
     size_t count = 0;
     for (size_t i = 0; i < shard->count; i++) {
         const struct topology_node *node = node_at(shard, i);
-        if (i == 0 || node->is_reachable) {
+        if (i == 0 || node->serves) {
             listed[count++] = node;
         }
     }
@@ -330,7 +363,10 @@ static void put_shard(const struct handler_call *call, unsigned number)
         resp_field_string(writer, "endpoint", node->address.host);
         resp_field_string(writer, "role", i == 0 ? "master" : "replica");
         resp_field_integer(writer, "replication-offset", (int64_t)shard.commit_index);
-        resp_field_string(writer, "health", node->is_reachable ? "online" : "fail");
+        resp_field_string(writer, "health",
+                          !node->is_reachable      ? "fail"
+                          : i == 0 || node->serves ? "online"
+                                                   : "loading");
     }
 }
 

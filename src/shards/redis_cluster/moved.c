@@ -65,7 +65,8 @@ bool moved_redirect_batch(struct client_connection *connection)
         struct redis_request *request = &pipeline_batch_requests(batch)[i];
         struct buf error = {0};
         if (request->form.count > 0 && find_move(connection, &own, request, offset, &error)) {
-            redis->transaction.has_failed_watch |= request->kind == REPLY_WATCH;
+            redis->transaction.has_failed_watch |=
+                request->kind == REPLY_WATCH && !redis_is_moved(&error);
             pipeline_batch_answer(batch, i, buf_slice(&error));
             request->is_rejected = has_redirected = true;
         }

@@ -113,9 +113,12 @@ static enum redis_taken check_change(const struct handler_call *call)
 static enum redis_taken check_local(const struct handler_call *call)
 {
     const struct shards *shards = call->front->shards;
-    if (strcmp(call->row->group, "sentinel") == 0 && shards->is_sharded) {
+    if (strcmp(call->row->group, "sentinel") == 0 && shards->is_sharded &&
+        !route_forwards(call->connection)) {
         return WITH_ERROR(REDIS_REJECTED, call->writer,
-                          "ERR Sentinel does not work with shards: use a Redis Cluster client");
+                          shards->has_direct_port
+                              ? "ERR with shards, Sentinel works only at the client port"
+                              : "ERR with shards, Sentinel needs the setting direct-port-offset");
     }
     if (redis_id(call->row) == REDIS_SELECT &&
         !request_may_select(shards->number, call->request, call->writer)) {

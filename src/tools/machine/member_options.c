@@ -103,15 +103,18 @@ static void assign_ports(const struct machine *machine, const struct placement *
 {
     const long distance = (long)host_port(own->address) - (long)host_port(machine->name);
     const char *listen = machine_first_port(machine, OPTION_LISTEN);
-    const char *http = machine_first_port(machine, OPTION_HTTP_PORT);
+    static const enum option_id moving[] = {OPTION_HTTP_PORT, OPTION_ANNOUNCE_PORT,
+                                            OPTION_ANNOUNCE_DIRECT_PORT};
     uint64_t port = 0;
     if (listen != NULL) {
         assign(options, OPTION_LISTEN, "%.*s:%ld", (int)(strrchr(listen, ':') - listen), listen,
                (long)host_port(listen) + distance);
     }
-    if (http != NULL &&
-        option_parse(&option_table[OPTION_HTTP_PORT], slice_of_string(http), &port)) {
-        assign(options, OPTION_HTTP_PORT, "%ld", port == 0 ? 0 : (long)port + distance);
+    for (size_t i = 0; i < sizeof moving / sizeof moving[0]; i++) {
+        const char *text = machine_first_port(machine, moving[i]);
+        if (text != NULL && option_parse(&option_table[moving[i]], slice_of_string(text), &port)) {
+            assign(options, moving[i], "%ld", port == 0 ? 0 : (long)port + distance);
+        }
     }
     if (own->shard != 0) {
         assign(options, OPTION_ETCD_PORT, "0");

@@ -44,6 +44,8 @@ bool option_identifies_server(enum option_id id)
     return id == OPTION_NODE_ID || id == OPTION_BIND || id == OPTION_CLUSTER || id == OPTION_JOIN ||
            id == OPTION_TLS_CERT || id == OPTION_TLS_KEY || id == OPTION_TLS_CA ||
            id == OPTION_WITNESS || id == OPTION_MACHINE || id == OPTION_RESTORE_ONTO ||
+           id == OPTION_ANNOUNCE_HOST || id == OPTION_ANNOUNCE_PORT ||
+           id == OPTION_ANNOUNCE_DIRECT_PORT ||
            id == OPTION_REQUIREPASS_FILE; /* The password itself is replicated. */
 }
 
