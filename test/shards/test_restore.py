@@ -130,6 +130,21 @@ def the_same_machines_return_to_any_earlier_layout(env: Environment) -> None:
     expect_equal([site.text(f"server-{number}.conf") for number in (1, 2, 3)], files, "the files")
 
 
+@case(timeout=120)
+def checking_the_administrators_lists_costs_no_connection_to_other_shards(env: Environment) -> None:
+    site = Site(env, 2).found(1)
+
+    def connections() -> int:
+        info = site.run("client", "--shard", "1", "info")
+        return int(re.findall(r"total_connections_received:(\d+)", info)[0])
+
+    before, count = connections(), 20
+    for _ in range(count):
+        site.run("client", "put", site.key_of(0), "value")
+    added = connections() - before
+    expect(added < count, "connections to shard 1", added)
+
+
 @case(timeout=300)
 def the_backup_and_the_ca_are_enough_and_the_original_is_left_alone(env: Environment) -> None:
     site = Site(env, 2).found(1, 2, "--witness", 3, "--etcd-port", "2379", "--http-port", "7000")

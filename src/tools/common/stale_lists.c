@@ -16,18 +16,28 @@ static struct address_list list_of(const char *lists, size_t shard)
     return list;
 }
 
-/* Asks only the servers of one list. SHARDS_NONE is certain: their leader has confirmed it. */
+/* Asks the servers of one list, or with SHARDS_MAX those of all. The caller frees the client. */
+static struct shard_discovery discover(struct kvapp_client_options options, size_t shard,
+                                       struct kvapp_client **ret_client)
+{
+    struct buf text = {0};
+    if (shard < SHARDS_MAX) {
+        const struct address_list list = list_of(options.cluster, shard);
+        address_list_write(&list, &text);
+        options.cluster = (const char *)text.data;
+    }
+    *ret_client = NULL;
+    const int err = kvapp_client_new(&options, ret_client);
+    buf_done(&text);
+    return err == 0 ? shard_discover(*ret_client)
+                    : (struct shard_discovery){.presence = SHARDS_UNKNOWN};
+}
+
+/* SHARDS_NONE is certain: the list's leader has confirmed it. */
 static struct shard_discovery ask_list(struct kvapp_client_options options, size_t shard)
 {
-    const struct address_list list = list_of(options.cluster, shard);
-    struct shard_discovery found = {.presence = SHARDS_UNKNOWN};
-    struct kvapp_client *client = NULL;
-    struct buf text = {0};
-    address_list_write(&list, &text);
-    options.cluster = (const char *)text.data;
-    if (kvapp_client_new(&options, &client) == 0) {
-        found = shard_discover(client);
-    }
+    struct kvapp_client *client;
+    struct shard_discovery found = discover(options, shard, &client);
     for (int asks_leader = 0; asks_leader <= 1 && found.presence == SHARDS_NONE; asks_leader++) {
         struct shard_report report = {0};
         if (client_shard_report(client, asks_leader, &report) != 0 || report.directory != NULL) {
@@ -36,7 +46,6 @@ static struct shard_discovery ask_list(struct kvapp_client_options options, size
         free(report.directory);
     }
     kvapp_client_free(client);
-    buf_done(&text);
     return found;
 }
 
@@ -80,18 +89,24 @@ static bool are_stale(const struct kvapp_client_options *options,
 }
 
 /* Appends the right lists and a NUL, or nothing if the present ones may be right. */
-static void find_lists(const struct kvapp_client_options *options, struct kvapp_client *client,
-                       struct buf *out)
+static void find_lists(const struct kvapp_client_options *options, struct buf *out)
 {
-    const enum shard_presence presence = shard_discover(client).presence;
-    const struct shard_directory *directory = shard_known_directory(client);
-    if (presence == SHARDS_PRESENT && directory->rows[0].epoch > 1 &&
-        are_stale(options, directory)) {
+    /* Shard 0 normally has the directory, so a command's cost does not grow with the shards. */
+    struct kvapp_client *client;
+    enum shard_presence presence = discover(*options, 0, &client).presence;
+    if (presence != SHARDS_PRESENT) {
+        kvapp_client_free(client);
+        presence = discover(*options, SHARDS_MAX, &client).presence;
+    }
+    const struct shard_directory *directory =
+        presence == SHARDS_PRESENT ? shard_known_directory(client) : NULL;
+    if (directory != NULL && directory->rows[0].epoch > 1 && are_stale(options, directory)) {
         for (size_t shard = 0; shard < directory->count; shard++) {
             shard_row_put_cluster(&directory->rows[shard], out);
             out->data[out->size - 1] = shard + 1 < directory->count ? '/' : '\0';
         }
     }
+    kvapp_client_free(client);
     const size_t count = presence == SHARDS_NONE ? address_list_count_shards(options->cluster) : 0;
     for (size_t shard = 0; shard < count && out->size == 0; shard++) {
         if (ask_list(*options, shard).presence == SHARDS_NONE) {
@@ -105,16 +120,13 @@ void stale_lists_correct(struct cli_connection *connection)
 {
     struct kvapp_client_options *options = &connection->options;
     struct config_file *file = connection->given->file;
-    struct kvapp_client *client = NULL;
     if (connection->given->values[OPTION_CLUSTER].source != OPTION_FROM_FILE ||
         !file->is_for_client || file->key_line == 0 ||
-        address_list_count_shards(options->cluster) == 1 ||
-        kvapp_client_new(options, &client) != 0) {
+        address_list_count_shards(options->cluster) == 1) {
         return;
     }
     struct buf lists = {0};
-    find_lists(options, client, &lists);
-    kvapp_client_free(client);
+    find_lists(options, &lists);
     if (lists.size > 0) {
         char ignored[OPTIONS_ERROR_SIZE]; /* The next command finds the same lists. */
         const struct config_change change = {
