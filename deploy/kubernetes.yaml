@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: ba0aca5b76ecacaa53df9dfadf6bd0e1994af7daa0e96de66b5700f10139996a
+# Checksum of the chart: 71d327ff2fff32a21f07fd1d164e9b168df7f484ae4f9ca5980d14e858cceb36
 # To read the generated password: kubectl exec kvapp-0 -- kvapp config password
 ---
 # Source: kvapp/templates/servers.yaml

@@ -11,8 +11,8 @@ shards: 0
 # the `kvapp client shard split` command that Helm prints. The new pods are not ready before that,
 # so omit --wait. Never lower it or roll back after the split.
 splits: 0
-# The numbers of the shards that have lost all their volumes, and have no backup. Their pods then
-# start empty. Run `kvapp client shard assemble --force`, and clear this list again.
+# Set [0] if a release without `shards` was split, and shard 0 has lost all its volumes and has no
+# backup. Its pods then start as a shard. Run `kvapp client shard assemble --force`, and clear this.
 lostShards: []
 # Omits the job that founds the cluster. Helm runs it only at installation. With `helm template` or
 # Argo CD, set this after the first start, so that servers which lose all volumes found no new one.

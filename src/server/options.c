@@ -490,19 +490,13 @@ int node_config_init(const struct kvapp_node_options *options, struct node_confi
         .timing = options->timing,
         .client_port_offset = options->client_port_offset,
         .is_witness = options->witness,
-        .founds_manually = options->founding == KVAPP_FOUNDING_MANUAL ||
+        .founds_manually = options->founding == KVAPP_FOUNDING_MANUAL || options->await_split ||
                            (options->added_shards != NULL && !options->has_shard),
     };
     if (options->replace_lost && (options->cluster == NULL || options->join != NULL)) {
         return EXPLAINED(
             KV_ERR_INVALID, error, error_size,
             "--replace-lost needs --cluster with all servers, and cannot be used with --join");
-    }
-    if (options->await_split &&
-        (!options->replace_lost || !options->has_shard || options->shard == 0)) {
-        return EXPLAINED(KV_ERR_INVALID, error, error_size,
-                         "--await-split needs --replace-lost, and --shard with the number of the "
-                         "new shard, which is at least 1");
     }
     if (options->witness && options->cluster == NULL && options->join == NULL) {
         return EXPLAINED(KV_ERR_INVALID, error, error_size,

@@ -124,6 +124,40 @@ def a_shard_that_has_lost_all_data_waits_for_a_forced_assembly(env: Environment)
     expect_equal(machines.run("client", "get", machines.key_of(0)), "before\n", "the other shard")
 
 
+@case(timeout=120)
+def the_server_of_a_future_shard_stays_empty_until_its_split(env: Environment) -> None:
+    servers = [env.cluster(size=1, start=False, arguments=arguments).servers[0] for arguments in (
+        ["--check-slots", "enforce"], ["--shard", "1", "--replace-lost", "--founding", "manual"],
+        ["--shard", "2", "--replace-lost", "--await-split"])]  # as release 0.8 has it
+    for server in servers:
+        start_and_wait(server)
+
+    def shard_command(listed: int, *words: str) -> subprocess.CompletedProcess[bytes]:
+        lists = "/".join(server.address for server in servers[:listed])
+        return env.run("client", "--cluster", lists, "shard", *words, timeout=WAIT_S)
+
+    for number, server in enumerate(servers[1:], 1):
+        done = shard_command(number + 1, "assemble", "--force", *QUICK)
+        expect(done.returncode != 0 and "founding the new" not in server.log(), "too early", done)
+        done = shard_command(number, "split", "0", server.address, "--yes")
+        expect_equal(done.returncode, 0, done)
+
+    servers[2].kill()
+    shutil.rmtree(servers[2].data)
+    start_and_wait(servers[2])
+    done = shard_command(3, "assemble", "--force")
+    expect(b"shard 2: emptied" in done.stdout, "a shard that has lost its data is founded", done)
+
+
+@case(timeout=60)
+def added_shards_of_release_0_8_keeps_shard_0_from_founding_itself(env: Environment) -> None:
+    server = env.cluster(size=1, start=False, arguments=[
+        "--replace-lost", "--added-shards", env.cluster(size=1, start=False).text]).servers[0]
+    start_and_wait(server)
+    done = env.run("client", "--cluster", server.address, *QUICK, "put", "planet", "mars")
+    expect(done.returncode == 3 and EMPTY.encode() in done.stderr, "a write", done)
+
+
 @case(timeout=60)
 def systemd_does_not_wait_for_the_founding(env: Environment) -> None:
     server = env.cluster(size=1, start=False, arguments=["--founding", "manual"]).servers[0]

@@ -243,7 +243,7 @@ def shards_without_tls_link_and_split(env: Environment) -> None:
         done = env.run(*words, "assemble", environment=LOGIN, timeout=WAIT_S)
         expect(done.returncode == 0, "shard assemble", done)
         third = start(env, "db3", "--bind", "db3:8080", "--cluster", "db3:8080", "--shard", "2",
-                      "--replace-lost", "--await-split", *password)
+                      "--replace-lost", "--founding", "manual", *password)
         done = env.run(*words, "split", "0", "db3:8080", "--yes", environment=LOGIN, timeout=WAIT_S)
         expect(done.returncode == 0, "shard split", done)
         await_line(third, "ready to accept")

@@ -17,9 +17,6 @@
 {{- if eq $name "witness" }}
 {{- fail (print "options." $key ": this would apply to all servers; use witness.enabled") }}
 {{- end }}
-{{- if has $name (list "await-split" "added-shards") }}
-{{- fail (print "options." $key ": this would apply to all servers; use splits") }}
-{{- end }}
 {{- if kindIs "bool" $value }}
 {{- /* YAML parses yes, no and off as booleans. */}}
 {{- $words := eq $name "tls" | ternary (list "require" "off") (list "yes" "no") }}
@@ -137,9 +134,6 @@ initial-password-file: /users/password
 {{- else if not (pick $given "requirepass" "initial-admin") }}
 requirepass-file: /users/password
 {{- end }}
-{{- end }}
-{{- if and (include "kvapp.isSplitOff" .) (not (include "kvapp.isLost" .)) }}
-await-split: "yes"
 {{- end }}
 {{- if (.Values.tls).secret }}
 {{- $files := include "kvapp.tlsFiles" . | fromYaml }}

@@ -82,8 +82,13 @@ spec:
 annotations: {{ toJson $values.annotations }}
 env:
   - name: KVAPP_FOUNDING
+    {{- if and (include "kvapp.isSplitOff" .) (not (include "kvapp.isLost" .)) }}
+    {{- /* These servers must stay empty until their split. */}}
+    value: manual
+    {{- else }}
     valueFrom:
       configMapKeyRef: {name: {{ print (include "kvapp.name" .) "-founding" }}, key: founding}
+    {{- end }}
   {{- range $values.extraEnv }}
   - {{ toJson . }}
   {{- end }}

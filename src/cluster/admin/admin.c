@@ -489,7 +489,7 @@ struct found_response submit_found(struct kvapp_node *node, uint64_t cluster_id,
     if (has_raft && other_cluster_refuses_clients(node)) {
         CHECK(other_cluster_explain(node, founding->waiting));
         response.text = slice_of_string(founding->waiting);
-    } else if (has_log(node) || node->options.await_split || node->config.join[0] != '\0') {
+    } else if (has_log(node) || node->config.join[0] != '\0') {
         response.state = FOUND_DONE;
     } else if (refusal != NULL) {
         response.text = slice_of_string(refusal);

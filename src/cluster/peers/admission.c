@@ -11,10 +11,11 @@
  * server that loses its data later finds at least one that has voted, unless all have lost their
  * data.
  *
- * With --await-split, the server never founds a cluster. It does not know which shard will be
- * split, but that shard's members connect to their new servers. So it also asks the servers of
- * other shards that have connected to it, whose leader tells it its id. The id in their hello is
- * not used, because the hello may be meant for a server that had this IP address before.
+ * A server with --replace-lost that waits for a founding may belong to a shard that a split will
+ * create. It does not know which shard will be split, but that shard's members connect to their new
+ * servers. So it also asks the servers of other shards that have connected to it, whose leader
+ * tells it its id. The id in their hello is not used, because the hello may be meant for a server
+ * that had this IP address before.
  */
 #include "cluster/peers/peers.h"
 
@@ -39,6 +40,11 @@ enum {
     PATIENCE_US = 2 * 1000 * 1000, /* before the log and clients are told what it waits for */
     REPEAT_US = 5 * 1000 * 1000,   /* The log leaves out lines that repeat. */
 };
+
+static bool may_join_split(const struct kvapp_node *node)
+{
+    return node->config.replace_lost && node->config.founds_manually && own_shard_option(node) > 0;
+}
 
 /* ---- the answers ---- */
 
@@ -150,18 +156,18 @@ static bool knows_of_data(const struct kvapp_node *node)
 
 static const char *awaited_event(const struct kvapp_node *node)
 {
-    if (node->options.await_split) {
-        return "It waits until `kvapp client shard split` names it, or until the leader lets it "
-               "replace the member that had its address";
-    }
     if (knows_of_data(node)) {
         return node->config.replace_lost
                    ? "It waits until the leader lets it replace the member that had its address"
                    : "It will not create a new cluster, because another server has data. If its "
                      "disk is not mounted, stop it, mount the disk and restart it";
     }
-    return founding_may_prepare(node)
-               ? "It waits for every other server, because a new cluster needs all of them"
+    if (founding_may_prepare(node)) {
+        return "It waits for every other server, because a new cluster needs all of them";
+    }
+    return may_join_split(node)
+               ? "If its disk is not mounted, stop it and mount the disk. Otherwise it waits until "
+                 "`kvapp client shard split` names it, or until its shard is restored or founded"
                : "If its disk is not mounted, stop it and mount the disk. For a new cluster, run "
                  "`kvapp client found`";
 }
@@ -221,7 +227,7 @@ static bool try_founding(struct kvapp_node *node)
 {
     const struct admission *admission = &node->peers->admission;
     uint64_t id = drawn_id(node);
-    if (node->options.await_split || !founding_may_prepare(node) || admission->caller[0] != '\0' ||
+    if (!founding_may_prepare(node) || admission->caller[0] != '\0' ||
         io_now_us(node->io) < admission->found_us || !all_are_new(node) ||
         (id == 0 && !is_self(node, first_place(node)))) {
         return false;
@@ -278,7 +284,7 @@ void admission_start(struct kvapp_node *node, void (*on_joined)(struct kvapp_nod
     admission->since_us = io_now_us(node->io);
     admission->found_us = admission->since_us + CALL_US;
     admission->report_us = admission->since_us + PATIENCE_US;
-    if (count_servers(node) > 1 || node->options.await_split) {
+    if (count_servers(node) > 1 || may_join_split(node)) {
         choose(node);
         outbound_connect(&node->peers->join);
     }
@@ -347,7 +353,7 @@ void admission_greeted(struct inbound *inbound, const struct peer_hello *hello)
         }
         return;
     }
-    if (!node->options.await_split || address_list_find_address(callers, address) != NULL) {
+    if (!may_join_split(node) || address_list_find_address(callers, address) != NULL) {
         return;
     }
     const size_t place = admission->next_caller;

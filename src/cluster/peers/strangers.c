@@ -35,7 +35,7 @@ struct host_name {
 
 struct strangers {
     struct kvapp_node *node;
-    struct buf listed; /* the addresses in --cluster and --added-shards, separated by commas */
+    struct buf listed; /* the addresses in --cluster, separated by commas */
     struct list names;
     uint64_t next_log_us;
 };
@@ -353,22 +353,15 @@ bool strangers_must_leave(struct inbound *inbound)
 
 /* ---- lifetime ---- */
 
-/* `lists` has the syntax of --cluster, or is NULL. */
-static void add_listed(struct strangers *strangers, const char *lists)
-{
-    struct address_walk walk = {.text = lists};
-    for (const char *address; (address = address_walk_next(&walk)) != NULL;) {
-        buf_print(&strangers->listed, "%s,", address);
-    }
-}
-
 struct strangers *strangers_new(struct kvapp_node *node)
 {
     struct strangers *strangers = memory_new(1, sizeof *strangers);
     strangers->node = node;
     list_init(&strangers->names);
-    add_listed(strangers, node->options.cluster);
-    add_listed(strangers, node->options.added_shards);
+    struct address_walk walk = {.text = node->options.cluster};
+    for (const char *address; (address = address_walk_next(&walk)) != NULL;) {
+        buf_print(&strangers->listed, "%s,", address);
+    }
     return strangers;
 }
 

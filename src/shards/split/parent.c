@@ -336,7 +336,7 @@ static bool explain_server(const struct kvapp_node *node, const struct split_dri
     if (!member_takes_part(&node->shared, member->id)) {
         buf_print(out,
                   "is not connected, or has lost its data directory: start it with --shard %u, and "
-                  "--join or --await-split",
+                  "--join or --replace-lost",
                   driver->child);
         return shared_now_ms(&node->shared) >= driver->attempt.began_ms + patience_ms;
     }

@@ -7,6 +7,7 @@
 #include "client/client.h"
 #include "config/program/clock.h"
 #include "tools/connection/found.h"
+#include "tools/connection/shard_discovery.h"
 #include "tools/shell/shard_admin/shard_pins.h"
 #include "tools/shell/status/cluster_map.h"
 
@@ -323,6 +324,15 @@ static void show_result(const struct assembling *assembling)
     json_decref(array);
 }
 
+/* Whether a listed shard does not exist yet. Its servers must stay empty until their split. */
+static bool lists_future_shard(struct cli *cli)
+{
+    const enum shard_presence presence = shard_discover(cli->client).presence;
+    const size_t listed = address_list_count_shards(cli->connection->options.cluster);
+    return presence == SHARDS_NONE ||
+           (presence == SHARDS_PRESENT && shard_known_directory(cli->client)->count < listed);
+}
+
 /* The other shards serve only after they have copied the rules from shard 0. */
 static enum exit_status send_pins(struct assembling *assembling, const struct options *options)
 {
@@ -350,7 +360,8 @@ static enum exit_status run(struct assembling *assembling, const uint8_t *owners
     struct prng chance;
     prng_init(&chance, io_random(assembling->cli->client->loop->io));
     /* A shard that has lost all its data waits for its founding. */
-    if (is_forced && found_cluster(&assembling->cli->connection->options) == FOUND_RESULT_FAILED) {
+    if (is_forced && !lists_future_shard(assembling->cli) &&
+        found_cluster(&assembling->cli->connection->options) == FOUND_RESULT_FAILED) {
         return output_refuse(&assembling->cli->output, "%s", assembling->cli->connection->reason);
     }
     enum exit_status exit_status = describe_all(assembling);

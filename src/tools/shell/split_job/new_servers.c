@@ -125,11 +125,12 @@ static enum exit_status place_server(struct split_job *job, const struct placeme
 /* The new servers may be running already, although the progress does not show them yet. */
 static void print_await_advice(const struct split_job *job)
 {
-    (void)fprintf(job->cli->output.out,
-                  "The new servers join automatically if they run with --shard %u --replace-lost "
-                  "--await-split,\nand are in their own --cluster list. In Kubernetes, the chart's "
-                  "value `splits` starts them.\n",
-                  job->child);
+    (void)fprintf(
+        job->cli->output.out,
+        "The new servers join automatically if they run with --shard %u --replace-lost "
+        "--founding manual,\nand are in their own --cluster list. In Kubernetes, the chart's "
+        "value `splits` starts them.\n",
+        job->child);
 }
 
 enum exit_status split_place_servers(struct split_job *job, const bool is_running[MEMBERS_MAX])
