@@ -207,7 +207,7 @@ def wait_for_eviction(space: Namespace, name: str, node: str) -> None:
 # This case deletes a node, so it comes last.
 @case(timeout=300)
 def the_commands_of_the_manual_work_in_their_order(env: Environment) -> None:
-    """test_pods.py runs those that need a running pod."""
+    """test_pods.py runs those that need a running pod, and test_sharded_chart.py a split."""
     space = Namespace("default", quota="pods=20")
     space.kubectl("delete", "secret", "kvapp-users")
     paste = terminal_of(env, space)
@@ -215,6 +215,8 @@ def the_commands_of_the_manual_work_in_their_order(env: Environment) -> None:
     (files / "credentials").write_text("[default]\n", "ascii")
     node = ""
     for example in examples_of("KUBERNETES.md"):
+        if example.heading == "Splitting a shard":
+            continue
         if example.command == "cat commands":
             (files / "commands").write_text("\n".join(example.shown), "ascii")
         elif example.command.startswith("kubectl taint "):

@@ -290,7 +290,8 @@ def the_other_commands_of_the_manual_work_in_their_pods(env: Environment) -> Non
             30, "the archive has the mistake")[0])
         for example in examples_of("KUBERNETES.md"):
             if (example.command.startswith("kubectl exec ") and example.heading != "Users"
-                    and " member add " not in example.command):  # Other cases run those.
+                    and " member add " not in example.command
+                    and "shard" not in example.heading):  # Other cases run those.
                 pods.paste(example.command.replace("4711", str(revision - 1))
                            .replace(" /backups", f" {archive}"), variables)
         for backup in (archive / "before-4712.backup", pathlib.Path(env.folder, "monday.kvapp")):
