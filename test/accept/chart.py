@@ -12,9 +12,10 @@ import sys
 import textwrap
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-sys.path.insert(0, os.path.join(ROOT, "test", "lib"))
+sys.path[:0] = [os.path.join(ROOT, "test", "lib"), os.path.join(ROOT, "test", "compat")]
 
 import conda
+import released
 from cluster import environment_of
 from tap import Skip, expect, expect_equal
 
@@ -22,7 +23,6 @@ import yaml
 
 CHART = os.path.join(ROOT, "deploy", "chart")
 MANIFESTS = os.path.join(ROOT, "deploy", "kubernetes.yaml")
-RELEASED = "4b95f18"
 
 # These values turn on all that needs no operator.
 EVERYTHING = {
@@ -93,10 +93,10 @@ def pod_of(one):
 
 def released_chart(folder):
     """Unpacks the chart of the newest release there, and returns its path."""
-    packed = subprocess.run(["git", "-C", ROOT, "archive", RELEASED, "deploy/chart"],
+    packed = subprocess.run(["git", "-C", ROOT, "archive", released.LAST, "deploy/chart"],
                             capture_output=True, check=False)
     if packed.returncode != 0:
-        raise Skip("git does not have the release " + RELEASED)
+        raise Skip("git does not have the release " + released.LAST)
     subprocess.run(["tar", "-x", "-C", folder], input=packed.stdout, check=True)
     return os.path.join(folder, "deploy", "chart")
 

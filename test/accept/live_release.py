@@ -10,11 +10,13 @@ import shlex
 import signal
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "compat")]
 
+import released
 from cluster import Environment, environment_of
 from control_plane import ControlPlane, Nodes, path_of
 from tap import expect, expect_equal
@@ -25,7 +27,10 @@ from pod_network import NAMESPACE, Pod, Pods, Writer, container_of, write_secret
 
 
 class Kubelet(Nodes):
-    """Servers with the image tag "broken" never start, and neither do those in `held`."""
+    """
+    Servers with the image tag "broken" never start, and neither do those in `held`. The tag
+    "released" runs the last release.
+    """
 
     def __init__(self, plane: ControlPlane, pods: Pods) -> None:
         super().__init__(plane)
@@ -33,6 +38,10 @@ class Kubelet(Nodes):
         self.running: dict[str, Pod] = {}
         self.held: set[str] = set()
         self.jobs: dict[str, subprocess.Popen[bytes]] = {}
+
+    def binary_of(self, pod: Any) -> str:
+        is_released = pod["spec"]["containers"][0]["image"].endswith(":released")
+        return str(released.binary_of(released.LAST) if is_released else self.pods.env.binary)
 
     def serve_restart(self, pod: Any) -> None:
         """Runs the containers' kubectl commands with the permissions of the pod's account."""
@@ -52,7 +61,7 @@ class Kubelet(Nodes):
             if self.jobs.pop(name).returncode == 0:
                 super().serve_pod(pod)
 
-    def serve_founding(self, pod: Any) -> None:
+    def serve_client_job(self, pod: Any) -> None:
         name = pod["metadata"]["name"]
         if name in self.jobs and self.jobs[name].poll() is None:
             return
@@ -62,7 +71,7 @@ class Kubelet(Nodes):
         elif pod["status"]["phase"] == "Pending":
             words, variables = container_of(self.pods.env, pod, name)
             self.jobs[name] = subprocess.Popen(
-                [self.pods.env.binary, *words], env=environment_of(**variables),
+                [self.binary_of(pod), *words], env=environment_of(**variables),
                 stdout=subprocess.DEVNULL, start_new_session=True)
 
     def stop(self) -> None:
@@ -73,11 +82,12 @@ class Kubelet(Nodes):
 
     def serve_pod(self, pod: Any) -> None:
         name = pod["metadata"]["name"]
-        if pod["metadata"]["labels"]["app.kubernetes.io/component"] == "restart":
+        component = pod["metadata"]["labels"]["app.kubernetes.io/component"]
+        if component == "restart":
             self.serve_restart(pod)
             return
-        if pod["metadata"]["labels"]["app.kubernetes.io/component"] == "found":
-            self.serve_founding(pod)
+        if component in ("found", "assemble", "users"):
+            self.serve_client_job(pod)
             return
         if "deletionTimestamp" in pod["metadata"] or "subdomain" not in pod["spec"]:
             if name in self.running:
@@ -94,6 +104,7 @@ class Kubelet(Nodes):
             for one in json.loads(listing)["items"]:
                 write_secret(self.pods.env, one["metadata"]["name"], one.get("data", {}))
             self.running[name] = Pod(self.pods.env, self.pods.names, name[len("kvapp-"):], pod)
+            self.running[name].binary = self.binary_of(pod)
             self.running[name].start()
             self.pods.all.append(self.running[name])
         server = self.running.get(name)
@@ -148,17 +159,21 @@ class Release(Namespace):
 
 
 @contextlib.contextmanager
-def installed(env: Environment, values: dict[str, Any]) -> Iterator[Release]:
-    """Meanwhile a client writes, and no write may fail or be lost."""
+def installed(env: Environment, values: dict[str, Any], path: str = chart.CHART,
+              prepare: Callable[[Release], None] = lambda _: None) -> Iterator[Release]:
+    """After `prepare`, a client keeps writing, and no write may fail or be lost."""
     values = {"resources": {"limits": {"cpu": 1}}, **values}
-    first = [one for one in chart.objects(values) if one["kind"] == "StatefulSet"][0]
+    first = [one for one in chart.objects(values, chart=path) if one["kind"] == "StatefulSet"][0]
     plane, pods = ControlPlane(env.folder), Pods(env, chart.pod_of(first))
+    if password_file := pods.all[0].environment.get("KVAPP_PASSWORD_FILE"):
+        pods.for_clients["KVAPP_PASSWORD_FILE"] = password_file
     pods.all.clear()
     plane.nodes = Kubelet(plane, pods)
     with pods, plane:
         release = Release(plane.nodes)
-        release.helm("install", "kvapp", chart.CHART, "--wait", "--timeout", "2m", values=values)
+        release.helm("install", "kvapp", path, "--wait", "--timeout", "2m", values=values)
         release.wait(release.is_settled, "all pods are ready")
+        prepare(release)
         writer = Writer(pods, "w", pause_s=0.05)
         writer.start()
         yield release

@@ -19,7 +19,8 @@ import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
-from cluster import die_with_parent, environment_of
+from certificates import Authority
+from cluster import Environment, die_with_parent, environment_of
 from tap import Skip, expect_equal, wait_until
 
 import yaml
@@ -125,7 +126,7 @@ def container_of(env, pod, name):
     and its secrets and ConfigMaps come from the folders there that have their names.
     """
     container, root = pod["spec"]["containers"][0], os.path.join(env.folder, name)
-    mounts = {one["name"]: one["mountPath"] for one in container["volumeMounts"]}
+    mounts = {one["name"]: one["mountPath"] for one in container.get("volumeMounts", [])}
     if not os.path.exists(os.path.join(env.folder, GENERATED)):
         write_secret(env, GENERATED, {"password": "a-generated-password"})
     if not os.path.exists(os.path.join(env.folder, FOUNDING)):
@@ -355,3 +356,13 @@ def write_secret(env, name, files):
     os.makedirs(os.path.join(env.folder, name), exist_ok=True)
     for key, text in files.items():
         pathlib.Path(env.folder, name, key).write_text(text, encoding="utf-8")
+
+
+def write_production_secrets(env: Environment) -> None:
+    """The secrets kvapp-tls and kvapp-users of the manual."""
+    authority = Authority(env.folder)
+    own = authority.sign("kvapp", names="DNS:*.kvapp-members.default.svc")
+    trusted, own = (pathlib.Path(path).read_text("ascii") for path in (authority.path, own))
+    write_secret(env, "kvapp-tls", {"ca.crt": trusted, "tls.crt": own, "tls.key": own})
+    write_secret(env, "kvapp-users", {"password": "a long password", "commands":
+                                      chart.from_manual(r"\$ cat commands\n(.*?\n) +\$ ")})

@@ -31,7 +31,7 @@ MODULES = ("k8s.io/api@v0.31.3", "k8s.io/apimachinery@v0.31.3",
 MONITORED = {**EVERYTHING, "monitoring": {"servers": True, "alerts": True, "dashboard": True}}
 WITH_WITNESS = {**MONITORED, "replicas": 2,
                 "witness": {"enabled": True, "nodeSelector": {"size": "small"}}}
-# Every value of the released chart
+# Values that the released chart has too
 RELEASED_VALUES = {
     "replicas": 5,
     "image": {"repository": "r", "tag": 1, "pullPolicy": "Always", "pullSecrets": [{"name": "r"}]},

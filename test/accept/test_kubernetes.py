@@ -142,8 +142,7 @@ def another_size_alone_is_refused_with_the_cure(_env):
 @case(timeout=300)
 def the_released_chart_is_upgraded_in_both_ways(env):
     released = chart.released_chart(env.folder)
-    for way, deployments in (("reuse-values", 0), ("reset-then-reuse-values", 1)):
-        # The jobs of that chart name no resources.
+    for way in ("reuse-values", "reset-then-reuse-values"):
         space = Namespace(way, quota="pods=20")
         space.helm("install", "kvapp", released, values={
             "tls": {"secret": "kvapp-tls"}, "users": {"secret": "kvapp-users"},
@@ -152,9 +151,8 @@ def the_released_chart_is_upgraded_in_both_ways(env):
         space.helm("upgrade", "kvapp", CHART, "--" + way)
         expect(not space.settle(3) & before, "all servers are new")
         expect_equal(space.claims(), claims, "the volumes")
-        expect_equal(len(space.pods("backup")), deployments, "pods that take backups")
-        expect_equal(space.all("cronjobs", "apis/batch")[0]["spec"]["suspend"], deployments == 1,
-                     "the schedule has ended")
+        expect_equal(len(space.pods("backup")), 1, "pods that take backups")
+        expect(space.all("cronjobs", "apis/batch")[0]["spec"]["suspend"], "no second schedule")
 
 
 @case(timeout=200)

@@ -4,7 +4,6 @@
 import contextlib
 import json
 import os
-import pathlib
 import re
 import signal
 import sys
@@ -12,7 +11,6 @@ from typing import Any
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
-from certificates import Authority
 from cluster import Environment
 from control_plane import find_programs
 from manual import commands_of
@@ -20,7 +18,8 @@ from tap import Skip, case, expect, expect_equal, run, wait_until
 
 import chart
 from live_release import installed
-from pod_network import Pod, Pods, Writer, container_of, start_network, write_secret
+from pod_network import (Pod, Pods, Writer, container_of, start_network, write_production_secrets,
+                         write_secret)
 
 Object = dict[str, Any]
 WITH_WITNESSES = {"shards": 2, "replicas": 2, "witness": {"enabled": True}}
@@ -44,15 +43,6 @@ def selected(found: list[Object], selector: Object) -> list[str]:
                   if matches(chart.pod_of(one)["metadata"]["labels"]))
 
 
-def write_secrets(env: Environment) -> None:
-    authority = Authority(env.folder)
-    own = authority.sign("kvapp", names="DNS:*" + DOMAIN)
-    trusted, own = (pathlib.Path(path).read_text("ascii") for path in (authority.path, own))
-    write_secret(env, "kvapp-tls", {"ca.crt": trusted, "tls.crt": own, "tls.key": own})
-    write_secret(env, "kvapp-users", {"password": "a long password", "commands":
-                                      chart.from_manual(r"\$ cat commands\n(.*?\n) +\$ ")})
-
-
 def start_new_pods(pods: Pods, found: list[Object]) -> list[Pod]:
     """Starts and returns the StatefulSets' pods that do not exist yet."""
     for name, one in of_kind(found, "ConfigMap").items():
@@ -64,7 +54,7 @@ def start_new_pods(pods: Pods, found: list[Object]) -> list[Pod]:
     for pod in new:
         pods.all.append(pod)
         pod.start()
-    if len(new) == len(pods.all):
+    if len(new) == len(pods.all) and any("-found-" in name for name in of_kind(found, "Job")):
         complete(pods.env, found, "found")
     return new
 
@@ -158,8 +148,6 @@ def long_names_stay_distinct_and_wrong_values_are_refused(_env: Environment) -> 
     for values, text in [({"shards": 1}, "from 2 to 16"), ({"shards": "17"}, "from 2 to 16"),
                          ({"options": {"shard": 1}}, "use shards"),
                          ({"shards": 10, "splits": 7}, "use at most 6"), ({"splits": -1}, "splits"),
-                         ({"options": {"await-split": True}}, "use splits"),
-                         ({"splits": 1, "options": {"await-split": "no"}}, "use splits"),
                          ({"lostShards": [0]}, "has no shard 0"),
                          ({"splits": 1, "lostShards": [2]}, "has no shard 2")]:
         done = chart.try_helm("template", "kvapp", chart.CHART, values=values)
@@ -205,7 +193,7 @@ def raising_splits_changes_no_pod_and_keeps_the_shards_apart(_env: Environment) 
 
 @case(timeout=400)
 def shards_are_assembled_and_return_after_a_lost_volume_and_a_restore(env: Environment) -> None:
-    write_secrets(env)
+    write_production_secrets(env)
     found = chart.objects({**WITH_WITNESSES, **SECURE})
     sets = of_kind(found, "StatefulSet")
     with Pods(env, chart.pod_of(sets["kvapp-shard0"])) as pods:
@@ -239,7 +227,8 @@ def shards_are_assembled_and_return_after_a_lost_volume_and_a_restore(env: Envir
         for pod in restored:
             pod.start()
         wait_until(restored[0].is_ready, WAIT_S, "the restored pod is ready")
-        pods.paste(commands_of("reference/kubernetes.md", "Shards")[0])
+        assemble, = commands_of("KUBERNETES.md", "Repairing a shard")
+        pods.paste(assemble)
         for number, pod in enumerate(restored[1:], 2):
             wait_until(lambda pod=pod: "member add N=" in pod.log(), WAIT_S, "what to do")
             execute(pods, "--shard", "1", "member", "add", f"{number}={pod.host}:8080")
@@ -249,7 +238,7 @@ def shards_are_assembled_and_return_after_a_lost_volume_and_a_restore(env: Envir
 
 @case(timeout=400)
 def a_release_without_shards_is_split_under_load_and_upgraded(env: Environment) -> None:
-    enforce, upgrade, split = commands_of("reference/kubernetes.md", "Splitting a shard")
+    enforce, upgrade, split = commands_of("KUBERNETES.md", "Splitting a shard")
     with installed(env, {}) as release:
         pods, first = release.servers, release.pods("server").keys()
         pods.paste(enforce)
@@ -286,7 +275,7 @@ def a_release_without_shards_is_split_under_load_and_upgraded(env: Environment) 
 
 @case(timeout=400)
 def a_sharded_release_is_split_under_load_and_its_new_shard_is_restored(env: Environment) -> None:
-    write_secrets(env)
+    write_production_secrets(env)
     before, found = (chart.objects({**WITH_WITNESSES, **SECURE, "splits": splits})
                      for splits in range(2))
     with Pods(env, chart.pod_of(of_kind(before, "StatefulSet")["kvapp-shard0"])) as pods:
@@ -337,7 +326,7 @@ def a_sharded_release_is_split_under_load_and_its_new_shard_is_restored(env: Env
 
 @case(timeout=400)
 def five_servers_are_split_onto_three_and_shard_0_is_restored(env: Environment) -> None:
-    write_secrets(env)
+    write_production_secrets(env)
     found = chart.objects({**SECURE, "replicas": 5, "splits": 1})
     with Pods(env, chart.pod_of(of_kind(found, "StatefulSet")["kvapp"])) as pods:
         pods.all.clear()
@@ -371,7 +360,9 @@ def five_servers_are_split_onto_three_and_shard_0_is_restored(env: Environment) 
 
 @case(timeout=300)
 def a_split_that_goes_wrong_is_explained_and_can_be_repeated(env: Environment) -> None:
-    found = chart.objects({"replicas": 1, "splits": 2, "options": {"check-slots": "enforce"}})
+    # The added shards wait for their split even if the first servers need no permission.
+    found = chart.objects({"replicas": 1, "splits": 2,
+                           "options": {"check-slots": "enforce", "founding": "automatic"}})
     with Pods(env, chart.pod_of(of_kind(found, "StatefulSet")["kvapp"])) as pods:
         pods.all.clear()
         first, second, third = start_new_pods(pods, found)
@@ -403,11 +394,6 @@ def a_split_that_goes_wrong_is_explained_and_can_be_repeated(env: Environment) -
         third.start()
         wait_for_log([third], "has an empty data directory")
         expect(not third.is_ready(), "a shard without its data does not start again")
-        third.stop()
-        third.environment = container_of(env, chart.pod_of(of_kind(chart.objects(
-            {"replicas": 1, "splits": 2, "lostShards": [2]}), "StatefulSet")[
-                "kvapp-shard2"]), third.name)[1]
-        third.start()
         expect("shard 2: emptied" in pods.paste(
             f"kubectl exec {third.name} -- kvapp client shard assemble --force"), "the assembly")
         wait_ready([third])
@@ -415,7 +401,7 @@ def a_split_that_goes_wrong_is_explained_and_can_be_repeated(env: Environment) -
 
 @case(timeout=300)
 def shard_0_forms_no_new_cluster_when_it_loses_all_volumes(env: Environment) -> None:
-    write_secrets(env)
+    write_production_secrets(env)
     values = {**SECURE, **WITH_WITNESSES, "shards": 0, "splits": 1}
     found = chart.objects(values)
     with Pods(env, chart.pod_of(of_kind(found, "StatefulSet")["kvapp"])) as pods:
@@ -452,14 +438,6 @@ def lost_shards_changes_only_the_pods_of_those_shards(_env: Environment) -> None
     for lost, name in enumerate(("kvapp", "kvapp-shard1", "kvapp-shard2")):
         after = of_kind(chart.objects({"splits": 2, "lostShards": [lost]}), "StatefulSet")
         expect_equal([one for one in before if before[one] != after[one]], [name])
-
-
-@case(timeout=60)
-def await_split_is_refused_without_the_options_that_it_needs(env: Environment) -> None:
-    for more in (["--shard", "1"], ["--replace-lost"], ["--replace-lost", "--shard", "0"]):
-        done = env.run("server", "--await-split", "--cluster", "127.0.0.1:8080", "--data-dir",
-                       os.path.join(env.folder, "data"), *more)
-        expect(done.returncode != 0 and b"--await-split needs" in done.stderr, more, done.stderr)
 
 
 if __name__ == "__main__":

@@ -33,7 +33,8 @@ RESOURCES = {
     "build-fuzz": r"fuzz_.*",
     "build-static and build-package":
         r"static_.*|accept_(arm64|image|packages|processors|release)",
-    "build-kubernetes": r"accept_(etcd_kubernetes|kubernetes|witness_chart)",
+    "build-kubernetes":
+        r"accept_(etcd_kubernetes|kubernetes|chart_upgrade|(sharded|witness)_chart)",
     "npm and Maven": r"accept_(backlogs|cache|etcd_clients|large_jobs|manual|queues|undo|"
                      r"shard_clients|witness_queues)",
 }
