@@ -289,8 +289,8 @@ OPTION(SPLITS, "splits", OPTION_U64, "N", OWNER_SIM,
             "with a cluster that has no shards.")
 
 OPTION(LIKE, "like", OPTION_TEXT, "URL", OWNER_SHARD,
-    .help = "Give the shards the slots of the masters of this Redis Cluster, so that `kvapp "
-            "migrate` can copy each master to one shard.")
+    .help = "Has no effect. `kvapp migrate` no longer needs shards with the slots of its "
+            "source.")
 
 OPTION(SLOTS, "slots", OPTION_TEXT, "LIST", OWNER_SHARD,
     .help = "The slots that a split moves to the new shard, such as 0-99,5461. By default, it "

@@ -8,6 +8,7 @@ store_row_sources = files(
     'commands/scan.c',
     'records/backups.c',
     'records/follow.c',
+    'records/follow_writes.c',
     'records/settings.c',
     'records/source.c',
     'records/machines.c',

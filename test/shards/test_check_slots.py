@@ -289,7 +289,7 @@ def the_number_of_findings_is_bounded_and_no_request_is_lost(env: Environment) -
 
 
 @case()
-def a_change_stream_and_a_migration_are_obstacles(env: Environment) -> None:
+def a_change_stream_and_a_fence_are_obstacles_but_a_migration_is_not(env: Environment) -> None:
     cluster = start(env, "count")
     server = cluster.servers[0]
     expect_equal(ask(server, "CONFIG", "SET", "changes-stream", "changes"), b"OK")
@@ -301,7 +301,9 @@ def a_change_stream_and_a_migration_are_obstacles(env: Environment) -> None:
     Migrate(env, cluster, source.url, "--replace").wait_for("caught up")
     source.ask("MSET", "b", 1, "f", 2)
     wait_until(lambda: ask(server, "GET", "f") == b"2", 15, "a write of two slots has arrived")
-    expect_equal(["migration" in one for one in check(env, cluster, 1)["obstacles"]], [True])
+    check(env, cluster, 0)
+    ask(server, "KV.FOLLOW", "START", "cut-over", "REDIS", "none")
+    expect_equal(["fenced" in one for one in check(env, cluster, 1)["obstacles"]], [True])
 
 
 @case(timeout=90)

@@ -1,4 +1,4 @@
-"""`kvapp migrate` and `shard assemble --like` from a real Redis Cluster into a sharded cluster."""
+"""`kvapp migrate` from a real Redis Cluster into a sharded cluster."""
 
 import itertools
 import os
@@ -27,14 +27,8 @@ def key_in(slots: Sequence[int], prefix: str = "key") -> str:
     return next(name for name in names if slot_of(name) in slots)
 
 
-# One key for each primary of `redis_cluster`, whose first one has two ranges.
-KEYS = key_in(range(9000, 16384)), key_in(range(4001, 8000))
-
-
-def shards_like(env: Environment, url: str, size: int = 1) -> Shards:
-    shards = Shards(env, 2, size).start(assemble=False)
-    shards.succeed("shard", "assemble", "--like", url)
-    return shards
+# One key for each primary of `redis_cluster`, in the shard with the same number.
+KEYS = key_in(range(4000)), key_in(range(8192, 9000))
 
 
 def migrate(env: Environment, shards: Shards, *words: str) -> Migrate:
@@ -51,28 +45,24 @@ def fill(primaries: Sequence[Redis], prefix: str) -> None:
 
 
 def expect_same(primaries: Sequence[Redis], shards: Shards) -> None:
-    for number, primary in enumerate(primaries):
-        wait_committed(primary, shards.clusters[number])
-        expect_equal(contents(shards.await_leader(number).direct_address, 1),
-                     contents(primary.address, 1), f"the keys of shard {number}")
+    for primary, cluster in itertools.product(primaries, shards.clusters):
+        wait_committed(primary, cluster)
+    expect_equal(*({key: value for address in side for key, value in contents(address, 1).items()}
+                   for side in ([shards.await_leader(number).direct_address for number in (0, 1)],
+                                [primary.address for primary in primaries])))
 
 
 def writable(primaries: Sequence[Redis], shards: Shards) -> list[str]:
-    """Returns which sides of each pair accept a write."""
+    """Returns which sides accept a write to each of KEYS."""
     return [("redis" if primary.ask("DEL", key) in (0, 1) else "") +
             ("kvapp" if shards.ask(number, "DEL", key) in (0, 1) else "")
             for number, (primary, key) in enumerate(zip(primaries, KEYS))]
 
 
-def expect_refusal(shards: Shards, url: str, text: str) -> None:
-    done = shards.run("shard", "assemble", "--like", url)
-    expect(done.returncode != 0 and text.encode() in done.stderr, "no refusal", text, done)
-
-
 @case(timeout=120)
 def keys_functions_and_users_arrive_and_no_write_is_lost_at_the_cut_over(env: Environment) -> None:
     primaries = redis_cluster(env)
-    url, shards = primaries[1].url, shards_like(env, primaries[1].url)
+    url, shards = primaries[1].url, Shards(env, 2).start()
     fill(primaries, "old")
     for primary in primaries:
         primary.send(("FUNCTION", "LOAD", LIBRARY), ("CONFIG", "SET", "maxmemory-policy",
@@ -104,43 +94,13 @@ def keys_functions_and_users_arrive_and_no_write_is_lost_at_the_cut_over(env: En
 
 
 @case(timeout=120)
-def assemble_refuses_a_source_whose_slots_it_cannot_take(env: Environment) -> None:
-    first, second = redis_cluster(env)
-    shards = Shards(env, 2).start(assemble=False)
-    migrate(env, shards, first.url, "--check").expect_exit(1, "shard assemble", "--like")
-    expect_refusal(shards, Redis(env).url, "not a node of a Redis Cluster")
-    expect_refusal(shards, "old:6379", "must start with redis://")
-    expect_refusal(Shards(env, 3).start(assemble=False), first.url,
-                   "has 2 primaries, but the cluster has 3 shards")
-    second.send(("CLUSTER", "SETSLOT", 7, "IMPORTING", first.ask("CLUSTER", "MYID")))
-    expect_refusal(shards, first.url, "slot 7 is moving")
-    second.send(("CLUSTER", "SETSLOT", 7, "STABLE"))
-    first.send(("CLUSTER", "DELSLOTS", 9))
-    expect_refusal(shards, first.url, "slot 9 has no primary")
-    first.send(("CLUSTER", "ADDSLOTS", 9))
-    for primary in first, second:
-        primary.send(("CONFIG", "SET", "requirepass", "secret"))
-    expect_refusal(shards, first.url, "NOAUTH")
-    path = os.path.join(env.folder, "password")
-    with open(path, "w", encoding="ascii") as file:
-        file.write("secret\n")
-    shards.succeed("shard", "assemble", "--like", first.url, "--source-password-file", path)
-    expect_equal([slots[:2] for slots in shards.ask(0, "CLUSTER", "SLOTS")],
-                 [[0, 4000], [4001, 8999], [9000, 16383]])
-
-
-@case(timeout=120)
-def other_slots_and_other_sources_are_refused(env: Environment) -> None:
-    primaries, shards, plain = redis_cluster(env), Shards(env, 2).start(), Redis(env)
-    site = "redis://" + env.cluster(size=1).servers[0].client_address
-    for mode in [], ["--check"]:
-        migrate(env, shards, primaries[0].url, *mode).expect_exit(1, "slot 4001", "assemble --like")
-        migrate(env, shards, plain.url, *mode).expect_exit(1, "only follow a Redis Cluster")
-    migrate(env, shards, site).expect_exit(1, "standby site does not work with shards")
-    migrate(env, shards, plain.url, "--roll-back", "--force").expect_exit(1, "a Redis Cluster")
+def the_shards_must_be_assembled_and_listed_in_order(env: Environment) -> None:
+    plain, shards = Redis(env), Shards(env, 2).start(assemble=False)
+    migrate(env, shards, plain.url, "--check").expect_exit(1, "shard assemble")
+    shards.succeed("shard", "assemble", "--like", plain.url)  # as in the manual of 0.8
     migrate(env, shards, plain.url, "--shard", "1").expect_exit(2, "omit --shard")
     swapped = "/".join(cluster.text for cluster in reversed(shards.clusters))
-    Migrate(env, shards.clusters[0], primaries[0].url, "--cluster", swapped).expect_exit(
+    Migrate(env, shards.clusters[0], plain.url, "--cluster", swapped).expect_exit(
         1, "belongs to shard 1")
     expect_equal([shards.ask(number, "KV.FOLLOWING") for number in (0, 1)], [[], []], "the links")
 
@@ -148,7 +108,7 @@ def other_slots_and_other_sources_are_refused(env: Environment) -> None:
 @case(timeout=120)
 def check_accepts_search_indexes_and_names_a_shard_that_is_not_empty(env: Environment) -> None:
     primaries = redis_cluster(env)
-    shards = shards_like(env, primaries[0].url)
+    shards = Shards(env, 2).start()
 
     def reply_to(words: list[bytes]) -> bytes | None:
         """Adds a search module to the first primary."""
@@ -177,9 +137,9 @@ def check_accepts_search_indexes_and_names_a_shard_that_is_not_empty(env: Enviro
 
 
 @case(timeout=120)
-def it_resumes_and_a_flush_or_a_full_sync_affects_only_one_shard(env: Environment) -> None:
+def it_resumes_and_a_flush_or_a_full_sync_affects_only_one_primary(env: Environment) -> None:
     primaries = redis_cluster(env)
-    shards = shards_like(env, primaries[0].url, size=3)
+    shards = Shards(env, 2, size=3).start()
     fill(primaries, "first")
     follower = migrate(env, shards, primaries[0].url).wait_for("caught up", 2)
     follower.process.send_signal(signal.SIGINT)
@@ -193,14 +153,14 @@ def it_resumes_and_a_flush_or_a_full_sync_affects_only_one_shard(env: Environmen
     follower.wait_for(": copied ")
     primaries[0].send(("FLUSHALL",))
     expect_same(primaries, shards)
-    expect_equal([primary.info("sync_full") for primary in primaries], ["1", "2"], "full syncs")
+    expect_equal([primary.info("sync_full") for primary in primaries], ["2", "2"], "full syncs")
 
 
 @case(timeout=120)
 def it_follows_the_successor_of_a_primary_that_hangs(env: Environment) -> None:
     source = RedisCluster(env, has_spare=True)
     old, other, spare = (one.server for one in source.servers)
-    shards = shards_like(env, old.url)
+    shards = Shards(env, 2).start()
     follower = migrate(env, shards, old.url).wait_for("caught up", 2)
     fill([old, other], "before")
     wait_until(lambda: source.servers[2].has_all_of(source.servers[0]), PATIENCE_S, "the replica")
@@ -216,20 +176,21 @@ def it_follows_the_successor_of_a_primary_that_hangs(env: Environment) -> None:
 @case(timeout=120)
 def it_stops_when_a_slot_moves(env: Environment) -> None:
     first, second = primaries = redis_cluster(env)
-    shards, slot = shards_like(env, first.url), slot_of(KEYS[0])
+    shards, slot = Shards(env, 2).start(), slot_of(KEYS[0])
     ids = [primary.ask("CLUSTER", "MYID") for primary in primaries]
     first.send(("SET", KEYS[0], 1))
     follower = migrate(env, shards, first.url).wait_for("caught up", 2)
     second.send(("CLUSTER", "SETSLOT", slot, "IMPORTING", ids[0]))
     migrate(env, shards, first.url, "--cut-over").expect_exit(1, f"slot {slot} is moving")
-    second.send(("ASKING",), ("SET", KEYS[0], 2))
-    follower.expect_exit(1, "shard 1: its primary has sent a key of another shard")
+    first.send(("MIGRATE", HOST, second.port, KEYS[0], 0, 5000))
+    follower.expect_exit(1, "is moving slots")
     second.send(("ASKING",), ("DEL", KEYS[0]), ("CLUSTER", "SETSLOT", slot, "STABLE"))
     follower = migrate(env, shards, first.url, "--replace").wait_for("caught up", 2)
     for primary in second, first:
         primary.send(("CLUSTER", "SETSLOT", 7, "NODE", ids[1]))
     follower.expect_exit(1, "slot 7 has moved")
-    migrate(env, shards, first.url, "--cut-over").expect_exit(1, "slot 7")
+    migrate(env, shards, first.url, "--cut-over").expect_exit(1, "has moved slots")
+    migrate(env, shards, first.url).expect_exit(1, "has moved slots")
     expect_equal(writable(primaries, shards), ["redis", "redis"])
 
 
@@ -249,7 +210,7 @@ def kill_cut_over(env: Environment, shards: Shards, url: str) -> None:
 @case(timeout=120)
 def an_interrupted_cut_over_reopens_no_primary_and_can_be_finished(env: Environment) -> None:
     primaries = redis_cluster(env)
-    url, shards = primaries[0].url, shards_like(env, primaries[0].url)
+    url, shards = primaries[0].url, Shards(env, 2).start()
     fill(primaries, "old")
     follower = migrate(env, shards, url).wait_for("caught up", 2)
     kill_cut_over(env, shards, url)
@@ -260,7 +221,7 @@ def an_interrupted_cut_over_reopens_no_primary_and_can_be_finished(env: Environm
     expect_equal(writable(primaries, shards), ["kvapp", ""])
     shards.ask(0, "SET", KEYS[0], "precious")
     follower = migrate(env, shards, url).wait_for("Shard 0 is already cut over")
-    follower.wait_for("caught up")
+    follower.wait_for("caught up", 2)
     migrate(env, shards, url, "--cut-over").expect_exit(0)
     follower.expect_exit(0)
     expect_equal(shards.ask(0, "GET", KEYS[0]), b"precious")
@@ -271,7 +232,7 @@ def an_interrupted_cut_over_reopens_no_primary_and_can_be_finished(env: Environm
 @case(timeout=120)
 def a_cut_over_is_abandoned_for_all_shards_and_needs_every_link(env: Environment) -> None:
     primaries = redis_cluster(env)
-    url, shards = primaries[0].url, shards_like(env, primaries[0].url)
+    url, shards = primaries[0].url, Shards(env, 2).start()
     migrate(env, shards, url).wait_for("caught up", 2)
     primaries[1].send(("ACL", "SETUSER", "default", "-config|set", "-client|pause"))
     migrate(env, shards, url, "--cut-over").expect_exit(1, "abandoned")
@@ -285,7 +246,7 @@ def a_cut_over_is_abandoned_for_all_shards_and_needs_every_link(env: Environment
 @case(timeout=120)
 def all_shards_get_the_indexes_of_the_first_primary(env: Environment) -> None:
     primaries = redis_cluster(env)
-    shards = shards_like(env, primaries[0].url)
+    shards = Shards(env, 2).start()
     file = file_of(search_data(27))
     stream = resp.encode("_FT.CREATE", "new", "SCHEMA", "a", "TAG")
 
@@ -314,7 +275,7 @@ def all_shards_get_the_indexes_of_the_first_primary(env: Environment) -> None:
 @case(timeout=120)
 def a_migration_with_logins_is_abandoned_with_one_command(env: Environment) -> None:
     primaries = redis_cluster(env)
-    shards = shards_like(env, primaries[0].url)
+    shards = Shards(env, 2).start()
     expect_equal(shards.ask(0, "ACL", "SETUSER", "mover", "on", ">secret", "~*", "&*", "+@all",
                             "-sentinel"), b"OK")
     for primary in primaries:
@@ -330,7 +291,7 @@ def a_migration_with_logins_is_abandoned_with_one_command(env: Environment) -> N
 @case(timeout=120)
 def only_a_forced_rollback_works_and_it_fences_every_shard(env: Environment) -> None:
     primaries = redis_cluster(env)
-    url, shards = primaries[0].url, shards_like(env, primaries[0].url)
+    url, shards = primaries[0].url, Shards(env, 2).start()
     migrate(env, shards, url).wait_for("caught up", 2)
     migrate(env, shards, url, "--cut-over").expect_exit(0)
     migrate(env, shards, url, "--roll-back").expect_exit(1, "does not work with shards")

@@ -386,15 +386,5 @@ def the_first_split_may_end_in_the_middle_of_a_large_value(env: Environment) -> 
     expect_swept(shards, 1)
 
 
-@case(timeout=120)
-def a_migration_is_refused_during_a_split(env: Environment) -> None:
-    redis, shards = Redis(env), Shards(env, 0).start()
-    shards.begin_split(0, shards.new_servers(0))
-    for words in ((), ("--roll-back",)):
-        done = env.run("migrate", redis.url, "--cluster", shards.text, *words)
-        expect(done.returncode != 0 and b"is being split" in done.stderr, words, done.stderr)
-    expect(b"is being split" in shards.ask(0, "KV.FOLLOW", "START", "l", "REDIS", "s"), "started")
-
-
 if __name__ == "__main__":
     run()

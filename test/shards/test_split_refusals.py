@@ -1,4 +1,4 @@
-"""What a split must not break: applications with findings, standby sites and Redis replicas."""
+"""What a split must not break: applications with findings, and Redis replicas."""
 
 import contextlib
 import re
@@ -9,8 +9,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 
-import resp
-from cluster import Cluster, Environment
+from cluster import Environment
 from migrating import Migrate, Process, Redis, contents
 from sharded_cluster import Shards
 from split_load import fill
@@ -70,39 +69,23 @@ def a_member_that_does_not_reply_may_have_findings(env: Environment) -> None:
     try_split(shards, 0, "--accept", f"no-report:{follower.address}")
 
 
-def reports_split(env: Environment, standby: Cluster) -> bool:
-    return b"split into shards" in env.client(standby, "health").stdout
+@case(timeout=60)
+def a_redis_replica_prevents_a_split_also_beside_a_standby(env: Environment) -> None:
+    shards, replica = Shards(env, 0).start(), Redis(env)
 
+    def connect_briefly() -> None:
+        replica.ask("REPLICAOF", *address_of(shards).split(":"))
+        wait_until(lambda: replica.info("master_link_status") == "up", WAIT_S, "the full sync")
+        replica.ask("REPLICAOF", "NO", "ONE")
 
-def expect_stopped(env: Environment, standby: Cluster, migrate: Migrate) -> None:
-    migrate.expect_exit(1, "the source has shards")
-    expect(reports_split(env, standby), "its health")
-    expect_equal(len(contents(standby.servers[0].client_address)), len(KEYS), "its keys")
-
-
-@case(timeout=120)
-def a_standby_prevents_a_split_and_stops_if_it_returns_later(env: Environment) -> None:
-    shards, standby = Shards(env, 0).start(), env.cluster(1)
-    fill(shards, KEYS)
-    url = f"redis://{address_of(shards)}"
-    migrate = Migrate(env, standby, url).wait_for("caught up")
-    shards.run("shard", "check", "reset")
-    expect("standby site" in try_split(shards, 1), "a connected standby")
-    migrate.process.kill()
+    connect_briefly()
     shards.clusters[0].stop()
     shards.clusters[0].start()
-    expect("standby site" in try_split(shards, 1), "a disconnected standby, after a restart")
+    expect("Redis replica" in try_split(shards, 1), "a disconnected replica, after a restart")
+    Migrate(env, env.cluster(1), f"redis://{address_of(shards)}").wait_for("caught up")
     forget_followers(shards)
-    shards.begin_split(0, shards.new_servers(0))
-    expect_stopped(env, standby, Migrate(env, standby, url))
-    shards.succeed("shard", "cancel")
-    migrate = Migrate(env, standby, url).wait_for("caught up")
-    wait_until(lambda: not reports_split(env, standby), WAIT_S, "it follows again")
-    with suspended(migrate):
-        resp.ask(address_of(shards), "CLIENT", "KILL", "TYPE", "replica")
-        forget_followers(shards)
-        shards.split(0)
-    expect_stopped(env, standby, migrate)
+    connect_briefly()
+    expect("Redis replica" in try_split(shards, 1), "a disconnected replica, beside a standby")
 
 
 @case(timeout=90)
@@ -112,17 +95,8 @@ def a_migration_with_scan_stops_at_a_split(env: Environment) -> None:
     shards.succeed("config", "set", "notify-keyspace-events", "EA")
     migrate = Migrate(env, standby, f"redis://{address_of(shards)}", "--scan").wait_for("caught up")
     shards.split(0)
-    expect_stopped(env, standby, migrate)
-
-
-@case(timeout=60)
-def no_mode_migrates_from_shards(env: Environment) -> None:
-    shards, target = Shards(env, 2).start(), env.cluster(1)
-    fill(shards, KEYS)
-    for mode in ([], ["--check"], ["--verify"], ["--cut-over"], ["--scan"], ["--replace"]):
-        Migrate(env, target, f"redis://{address_of(shards)}", *mode).expect_exit(1, "has shards")
-    expect_equal(resp.ask(target.servers[0].client_address, "SET", "k", 1, "GET"), None)
-    fill(shards, KEYS)
+    migrate.expect_exit(1, "follow it without --scan")
+    expect_equal(len(contents(standby.servers[0].client_address)), len(KEYS), "its keys")
 
 
 @case(timeout=120)

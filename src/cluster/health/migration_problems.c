@@ -56,12 +56,6 @@ void migration_problems_find(struct kvapp_node *node, struct health *health)
                    migration.worst.source,
                    migration.worst.error[0] != '\0' ? migration.worst.error
                                                     : "see kvapp migrate's output");
-    } else if (migration.has_sharded_source) {
-        health_add(health, HEALTH_LINK_SILENT, node->config.id,
-                   "the source %.150s is being split into shards, or has been, so this copy no "
-                   "longer gets its writes: cancel the split and run `kvapp migrate` again, or run "
-                   "`kvapp client kv.follow stop` to use the copy as it is",
-                   migration.worst.source);
     } else if (migration.fenced_ms > MIGRATION_SILENT_MS_MAX) {
         health_add(
             health, HEALTH_LINK_SILENT, node->config.id,

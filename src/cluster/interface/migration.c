@@ -70,7 +70,6 @@ bool view_migration(struct kvapp_node *node, struct migration *ret_migration)
             migration.fenced_ms = larger(minus(now_ms, fenced_since_ms(view_map(node), &link)), 1);
         }
         migration.links++;
-        migration.has_sharded_source |= strcmp(link.phase, LINK_PHASE_SPLIT) == 0;
         migration.broken += is_broken;
         migration.losses += link_count_losses(view_map(node), link.name, &migration.loss_kinds);
         migration.partial += link_position_is_partial(link.keyspace, link.position);

@@ -23,7 +23,6 @@ struct migration {
     uint64_t lag;             /* the largest of all links, in bytes or revisions */
     uint64_t silent_ms;       /* the longest time since a link has had contact with its source */
     uint64_t fenced_ms;       /* how long a cut-over has kept the source from accepting writes */
-    bool has_sharded_source;  /* A link has LINK_PHASE_SPLIT. */
     uint64_t held_ms;         /* how long a cut-over has kept etcd's leases from expiring */
     struct source_link worst; /* a broken or fenced link, or else the one with the oldest report */
 };

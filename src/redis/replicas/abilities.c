@@ -32,6 +32,7 @@ void replica_announces(struct replica *replica, struct slice capability)
 {
     struct copy_options *options = &replica->options;
     const enum value_type type = value_type_named(capability);
+    replica->follows_splits |= slice_is_word(capability, LINK_SPLIT_NAME);
     options->abilities |= type < VALUE_TYPES                                ? type_bit(type)
                           : slice_is_word(capability, INDEX_RECORD_NAME)    ? NEED_INDEXES
                           : slice_is_word(capability, NEEDS_ALL_CAPABILITY) ? NEEDS_ALL

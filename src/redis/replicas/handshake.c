@@ -244,7 +244,8 @@ void handshake_step(struct replica *replica)
         refuse(replica, "NOMASTERLINK ", slice_of_string(replica_split_problem(replica)));
     } else if (needs_stream &&
                (replication->stream.state != STREAM_IN_STEP ||
-                replication_id_has_moved_slots(front, replication->stream.source.id))) {
+                (!replica->follows_splits &&
+                 replication_id_has_moved_slots(front, replication->stream.source.id)))) {
         if (!replication_stream_awaits_checkpoint(front)) {
             submit(replica, STARTING);
         }

@@ -294,6 +294,7 @@ static void step_replicas(struct front *front)
     for (struct list *at = replication->replicas.next; at != &replication->replicas;) {
         struct replica *replica = REPLICA_OF(at);
         at = at->next;
+        replication_note_replica(replica);
         step_replica(replica);
         if (replica->state != REPLICA_JOINING && replica->state != REPLICA_ENDED &&
             !replica->options.is_rdb_only) {

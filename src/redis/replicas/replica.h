@@ -39,6 +39,7 @@ struct replica {
     struct client_connection *connection;
     enum replica_state state;
     bool is_psync; /* A client that has sent SYNC learns no offset, and need not acknowledge. */
+    bool follows_splits; /* It is a standby site. */
     char host[ADDRESS_SIZE_MAX];
     unsigned port;
     struct copy_options options;
@@ -91,6 +92,7 @@ struct replication {
     uint64_t dropped;
     const char *split_refusal; /* the last result of replica_split_problem, or NULL */
     uint64_t split_refusal_ms;
+    uint64_t plain_replica_ms; /* the cluster time of the last replica that is no standby site */
 };
 
 #define REPLICA_OF(at) CONTAINER_OF(at, struct replica, link)
@@ -122,6 +124,8 @@ bool replication_id_has_moved_slots(const struct front *front, const char *id);
 /* Returns why a split forbids sending the stream to this replica, or NULL. Remembers the reason for
  * replication_split_refusal. */
 const char *replica_split_problem(const struct replica *replica);
+/* Call it in each turn, for replication_prevents_split. */
+void replication_note_replica(const struct replica *replica);
 
 /* ---- abilities.c ---- */
 

@@ -11,6 +11,9 @@ bool is_replica(const struct redis_connection *redis);
 /* Returns why a split has recently made this server refuse a replica, or NULL. */
 const char *replication_split_refusal(const struct front *front);
 
+/* Whether a replica that cannot follow a split is connected, or was after this cluster time. */
+bool replication_prevents_split(const struct front *front, uint64_t since_ms);
+
 /* ---- report.c: INFO, ROLE and metrics ---- */
 
 /* Returns the number of this server's replicas, without clients that only fetch an RDB file. */

@@ -20,9 +20,9 @@ void series_of_requests(struct front *front, const char *metric, struct buf *out
 
 void series_of_migration_phases(struct front *front, const char *metric, struct buf *out)
 {
-    static const char *const phases[] = {
-        LINK_PHASE_CONNECTING, LINK_PHASE_COPYING, LINK_PHASE_FOLLOWING, LINK_PHASE_FENCED,
-        LINK_PHASE_DIVERGED,   LINK_PHASE_SPLIT,   LINK_PHASE_FAILED};
+    static const char *const phases[] = {LINK_PHASE_CONNECTING, LINK_PHASE_COPYING,
+                                         LINK_PHASE_FOLLOWING,  LINK_PHASE_FENCED,
+                                         LINK_PHASE_DIVERGED,   LINK_PHASE_FAILED};
     for (size_t i = 0; i < sizeof phases / sizeof phases[0]; i++) {
         uint64_t count = 0;
         for (struct source_link link = {0}; view_next_link(front->node, &link);) {

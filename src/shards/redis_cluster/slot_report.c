@@ -6,8 +6,8 @@
 #include "redis/state/request_slots.h"
 #include "shards/shards.h"
 #include "shards/slot_check.h"
-#include "store/records/source.h"
 #include "store/slots/pin_commands.h"
+#include "store/values/links.h"
 
 #include <stdlib.h>
 
@@ -192,15 +192,14 @@ static void put_obstacles(const struct handler_call *call)
     if (!stream_name_suits_shards(slice_of_string(kv_setting(kv, SETTING_CHANGES_STREAM)->text))) {
         obstacles[count++] = LOCAL_STREAM_RULE " (the setting changes-stream)";
     }
-    if (kv_followed(kv) != 0) {
-        obstacles[count++] = "the cluster follows a source, as a migration or a standby site: cut "
-                             "over first, or stop following it";
+    if (!links_allow_split(kv_map(kv))) {
+        obstacles[count++] = "a cut-over has fenced the cluster, or it follows etcd or an older "
+                             "`kvapp migrate`: end that, or restart it with this version";
     }
-    /* While any server has a replica, it logs a checkpoint of the stream every second. */
-    if (replication_count(call->front) > 0 ||
-        source_of(kv_map(kv)).written_ms > call->front->slot_check->reset_ms) {
-        obstacles[count++] = "a standby site or a Redis replica is connected, or was recently, and "
-                             "cannot follow a split: stop it for good, and run `shard check reset`";
+    if (replication_prevents_split(call->front, call->front->slot_check->reset_ms)) {
+        obstacles[count++] = "a Redis replica is connected, or was recently, and cannot follow a "
+                             "split: stop it for good, and run `shard check reset`. If it is a "
+                             "standby site, upgrade it, and let it finish its copy";
     }
     resp_array(call->writer, count);
     for (size_t i = 0; i < count; i++) {

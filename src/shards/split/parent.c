@@ -17,6 +17,7 @@
 #include "cluster/node.h"
 #include "cluster/propose/propose.h"
 #include "cluster/quarantine/quarantine.h"
+#include "store/values/links.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -181,7 +182,8 @@ static bool may_freeze(const struct kvapp_node *node, const struct split_driver 
                       !dispute_is_open(node) && !quarantine_is_held(node->quarantine) &&
                       has_log_room(node) && !level_is_rising(node) &&
                       raft_transfer_target(node->core.raft) == 0 &&
-                      kv_map(node_kv(node))->followed == 0;
+                      links_allow_split(kv_map(node_kv(node))) &&
+                      !links_are_being_cut_over(kv_map(node_kv(node)));
     for (size_t i = 0; i < driver->row.member_count; i++) {
         const struct raft_member *member = node_member(&node->core, driver->row.members[i].id);
         is_settled &=

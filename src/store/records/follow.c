@@ -3,133 +3,13 @@
 #include "base/amounts.h"
 #include "store/commands/arguments.h"
 #include "store/commands/call.h"
-#include "store/commands/internal_call.h"
-#include "store/executor/fork_notes.h"
 #include "store/kv/etcd_databases.h"
 #include "store/records/link_losses.h"
+#include "store/slots/split.h"
 
 #include <stdio.h>
 
 enum { RECORD_SIZE_MAX = 2048, ALL_KEYSPACES = FOLLOWED_REDIS | FOLLOWED_ETCD };
-
-/* ---- the writes of an entry ---- */
-
-/* Returns the keyspace that a write changes, or 0 for ACL users, settings, uploads and so on. */
-static unsigned keyspace_written(const struct command *command)
-{
-    if (command->operation == OPERATION_CALL) {
-        const bool is_admin = (call_row(command->number)->flags & ROW_ADMIN) != 0;
-        if (command->number == ETCD_IMPORT_NUMBER ||
-            (command_is_internal(command) &&
-             (!is_admin || features_databases()->import_would_undo(command)))) {
-            return FOLLOWED_ETCD;
-        }
-        return is_admin && command->number != EVICT_NUMBER ? 0 : FOLLOWED_REDIS;
-    }
-    return operation_has(command->operation, CHANGES_UPLOAD) ? 0 : FOLLOWED_REDIS;
-}
-
-/* Whether the link of a followed entry belongs to another keyspace. */
-static bool follows_other(const struct store *store, unsigned keyspace)
-{
-    struct source_link link;
-    return store->map.followed != keyspace &&
-           link_find(&store->map, store->following.link, &link) && link.keyspace != keyspace;
-}
-
-bool follow_admits(const struct store *store, const struct command *command)
-{
-    const unsigned keyspace = keyspace_written(command);
-    if (keyspace == 0) {
-        return true;
-    }
-    if (store->following.state == ENTRY_FOLLOWED) {
-        return !follows_other(store, keyspace);
-    }
-    return store->following.state != ENTRY_FENCED && (store->map.followed & keyspace) == 0;
-}
-
-bool follow_reads_keys(const struct command *command)
-{
-    if (command->operation != OPERATION_READ_CALL) {
-        /* COUNT is also the barrier, and DBSIZE shows the progress of a copy. */
-        return !operation_is_write(command->operation) && command->operation != OPERATION_GUARD &&
-               command->operation != OPERATION_COUNT &&
-               !operation_has(command->operation, IS_OF_SESSION);
-    }
-    const unsigned traits = call_row(command->number)->traits;
-    return (traits & (READS_INDEX | TAKES_PARTIAL_INDEX)) == READS_INDEX ||
-           (!command_is_internal(command) && command_first_key(command, &(struct slice){0}));
-}
-
-bool follow_discards_reply(const struct store *store, const struct command *command)
-{
-    const bool is_for_script = store->notes != NULL && store->notes->is_for_script;
-    return !is_for_script && command->operation == OPERATION_CALL &&
-           keyspace_written(command) == FOLLOWED_REDIS;
-}
-
-/* A link's error is replicated state, so its text must be the same in all versions. These are the
- * released sentences of the statuses that a write can have and that err.h now words differently. */
-static const char *stored_sentence(int status)
-{
-    switch (status) {
-    case KV_ERR_COMMAND_UNKNOWN:
-        return "the command is not known to this version";
-    case KV_ERR_BUSY:
-        return "too much is in flight; try again";
-    case KV_ERR_MALFORMED:
-        return "the bytes do not follow the format";
-    case KV_ERR_FULL:
-        return "no space is left";
-    case KV_ERR_WRONG_TYPE:
-        return "the key has another type of value";
-    case KV_ERR_READ_ONLY:
-        return "the cluster follows a source, and takes no other writes";
-    default:
-        return kvapp_err_sentence(status);
-    }
-}
-
-/* A source may define an index that kvapp does not support. The keys remain an exact copy. */
-static bool only_defines_index(const struct command *call)
-{
-    const struct command_row *row = call_row(call->number);
-    return strncmp(row->name, "ft.", strlen("ft.")) == 0 && strcmp(row->group, "search") == 0 &&
-           (row->traits & DELETES_UNNAMED) == 0;
-}
-
-/* Returns why a write has failed, or nothing. */
-static struct slice failure_of(const struct command *command, const struct reply *reply)
-{
-    if (reply->status != 0) {
-        const bool is_result =
-            reply->status == KV_ERR_NOT_FOUND || reply->status == KV_ERR_CONDITION;
-        return slice_of_string(is_result ? "" : stored_sentence(reply->status));
-    }
-    struct reader reader = reader_of(reply->data);
-    struct reply_value value;
-    const bool is_error = command->operation == OPERATION_CALL && !command_is_internal(command) &&
-                          reply_value_next(&reader, &value) && value.kind == VALUE_ERROR;
-    return is_error && !only_defines_index(command) ? value.bytes : slice_of_string("");
-}
-
-void follow_check_result(struct store *store, const struct command *command,
-                         const struct reply *reply)
-{
-    if (store->following.state != ENTRY_FOLLOWED || keyspace_written(command) == 0) {
-        return;
-    }
-    const struct slice failure = failure_of(command, reply);
-    struct source_link link;
-    if (failure.size > 0 && link_find(&store->map, store->following.link, &link) &&
-        link.error[0] == '\0') {
-        char text[LINK_TEXT_SIZE];
-        (void)snprintf(text, sizeof text, "%s: %.*s", command_name(command), SLICE_ARGS(failure));
-        link_set_text(link.error, slice_of_string(text));
-        link_store(&store->map, &link);
-    }
-}
 
 /* ---- KV.FOLLOW ---- */
 
@@ -192,19 +72,28 @@ static bool start(struct store *store, struct reader *arguments)
     const struct slice keyspace = reader_sized(arguments);
     link.keyspace = slice_is_word(keyspace, "etcd") ? FOLLOWED_ETCD : FOLLOWED_REDIS;
     link_set_text(link.source, reader_sized(arguments));
-    const bool resets = arguments->left > 0;
-    if (link.name[0] == '\0' || (resets && !slice_is_word(reader_sized(arguments), "reset")) ||
+    const bool has_option = arguments->left > 0;
+    const struct slice option = has_option ? reader_sized(arguments) : slice_of(NULL, 0);
+    const bool resets = slice_is_word(option, "reset");
+    const bool must_exist = store->is_newest && slice_is_word(option, "existing");
+    if (link.name[0] == '\0' || (has_option && !resets && !must_exist) ||
         (link.keyspace == FOLLOWED_REDIS && !slice_is_word(keyspace, "redis"))) {
         return fail_syntax(store);
     }
     if (link.keyspace == FOLLOWED_ETCD && features_databases() == NULL) {
         return fail(store, "ERR this build has no etcd keyspace");
     }
-    if (store->map.shard.phase != SPLIT_NONE) { /* The link would not cover the moved slots. */
+    /* A split waits for links that its child cannot inherit. Older programs miss the child. */
+    const bool knows_splits =
+        store->is_newest && ((link.keyspace | store->map.followed) & FOLLOWED_REDIS) != 0;
+    if (store->map.shard.phase != SPLIT_NONE && !knows_splits) {
         return fail(store, "ERR this shard is being split: wait for that, or run `kvapp client "
                            "shard cancel`");
     }
     const bool exists = link_find(&store->map, link.name, &old);
+    if (!exists && must_exist) {
+        return fail(store, "NOLINK the cluster does not follow this source");
+    }
     if (exists && old.keyspace != link.keyspace) {
         return fail(store, "ERR this link belongs to the other keyspace");
     }
@@ -222,6 +111,83 @@ static bool start(struct store *store, struct reader *arguments)
     link.noted_ms = store->map.time_ms;
     link_store(&store->map, &link);
     reply_put_integer(&store->page, (int64_t)link.epoch);
+    return true;
+}
+
+static void pass_records(struct map *map, const char *from, const char *to)
+{
+    struct buf name = {0};
+    struct buf value = {0};
+    while (link_next_record(map, from, &name, &value)) {
+        if (link_passes_record(buf_slice(&name))) {
+            link_record(map, to, buf_slice(&name), buf_slice(&value));
+        }
+    }
+    buf_done(&name);
+    buf_done(&value);
+}
+
+static bool branch(struct store *store, struct reader *arguments)
+{
+    struct source_link parent;
+    if (!parse_own_link(store, arguments, &parent)) {
+        return false;
+    }
+    struct source_link link = parent;
+    if (!parse_text(store, arguments, link.name) || !parse_text(store, arguments, link.position)) {
+        return false;
+    }
+    if (link.name[0] == '\0' || link.keyspace != FOLLOWED_REDIS) {
+        return fail_syntax(store);
+    }
+    const bool is_new = !link_find(&store->map, link.name, &(struct source_link){0});
+    if (is_new && count_links(&store->map) >= LINKS_COUNT_MAX) {
+        return fail_with(store, "ERR a cluster follows at most %d sources", LINKS_COUNT_MAX);
+    }
+    if (is_new) {
+        link_store(&store->map, &link);
+        pass_records(&store->map, parent.name, link.name);
+    }
+    reply_put_integer(&store->page, is_new);
+    return true;
+}
+
+/* The source's slots and rules decide which link a key belongs to. */
+struct link_keys {
+    const uint8_t *slots;
+    struct pins pins;
+};
+
+static bool is_of_link(const struct map *map, struct slice key, const void *context)
+{
+    const struct link_keys *keys = context;
+    const unsigned slot = key_is_local(key) ? SLOT_OF_FIRST_SHARD : pins_slot(&keys->pins, key);
+    return (keys->slots[slot / 8] >> slot % 8 & 1) != 0 && !changes_is_stream(map, 0, key);
+}
+
+static bool sweep(struct store *store, struct reader *arguments)
+{
+    struct source_link link;
+    if (!parse_own_link(store, arguments, &link)) {
+        return false;
+    }
+    const struct slice slots = reader_sized(arguments);
+    struct link_keys keys = {.slots = slots.data};
+    if (slots.size < FOLLOWED_SLOTS_SIZE ||
+        !pins_decode(slice_after(slots, FOLLOWED_SLOTS_SIZE), &keys.pins) ||
+        link.keyspace != FOLLOWED_REDIS) {
+        return fail_syntax(store);
+    }
+    if (strcmp(link.position, POSITION_NOTHING_COPIED) != 0) {
+        return fail_with(store, "POSITION the link is at '%s'", link.position);
+    }
+    struct buf next = {0};
+    if (split_sweep_keys(&store->map, reader_sized(arguments), is_of_link, &keys, &next)) {
+        reply_put_bytes(&store->page, buf_slice(&next));
+    } else {
+        reply_put_null(&store->page);
+    }
+    buf_done(&next);
     return true;
 }
 
@@ -413,6 +379,10 @@ static void execute_follow(struct store *store, struct reader *arguments, struct
         store->map.keeps_expired = is_followed;
     } else if (slice_is_word(action, "start") && (count == 3 || count == 4)) {
         (void)start(store, arguments);
+    } else if (slice_is_word(action, "branch") && count == 4 && store->is_newest) {
+        (void)branch(store, arguments);
+    } else if (slice_is_word(action, "sweep") && count == 4 && store->is_newest) {
+        (void)sweep(store, arguments);
     } else if (slice_is_word(action, "note") && count == 4) {
         note(store, arguments);
     } else if (slice_is_word(action, "record") && count == 3 && executor_has_work_limit(store)) {
@@ -500,10 +470,12 @@ static const struct command_row rows[] = {
      .since = "0.5",
      .complexity = "O(1) for AT and NOTE, otherwise O(N) for N links",
      .summary = "Starts, advances or stops following a source, for kvapp migrate",
-     .syntax = "{START {link {REDIS | ETCD} source [RESET]} | AT {link epoch:integer expected "
-               "position} | NOTE {link epoch:integer phase lag:integer} | RECORD {link name value} "
-               "| FINISH {link intent:integer [ALL]} | STOP [link] | ABANDON [link] | "
-               "RELEASE [lease...]}",
+     .syntax =
+         "{START {link {REDIS | ETCD} source [RESET | EXISTING]} | BRANCH {link epoch:integer name "
+         "position} | SWEEP {link epoch:integer slots cursor} | AT {link epoch:integer expected "
+         "position} | NOTE {link epoch:integer phase lag:integer} | RECORD {link name value} "
+         "| FINISH {link intent:integer [ALL]} | STOP [link] | ABANDON [link] | "
+         "RELEASE [lease...]}",
      .execute = ON_SERVER(execute_follow)},
     {.name = WITH_DEFAULTS("kv.following"),
      .number = 2902,

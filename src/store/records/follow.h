@@ -3,6 +3,10 @@
  * that begin with KV.FOLLOW AT, so its position is committed with the data:
  *
  *     KV.FOLLOW START link keyspace source [RESET]    creates the link, or takes it over
+ *     KV.FOLLOW START link keyspace source EXISTING   only takes it over
+ *     KV.FOLLOW BRANCH link epoch name position       adds a link like this one, if it is missing
+ *     KV.FOLLOW SWEEP link epoch slots cursor         deletes some keys of these slots, and returns
+ *                                                     the next cursor, or null at the end
  *     KV.FOLLOW AT link epoch expected position       the rest of the entry is followed
  *     KV.FOLLOW NOTE link epoch phase lag             reports progress to operators
  *     KV.FOLLOW RECORD link name value                stores a record; an empty value removes it
@@ -18,6 +22,11 @@
  * START returns a new epoch, which fences off the previous program. If the epoch or the expected
  * position of AT is wrong, the rest of the entry is refused. So pipelined transactions are applied
  * once and in order.
+ *
+ * A source with shards has a link for each, and every shard of this cluster has all links. When the
+ * source is split, BRANCH adds the link of its new shard. SWEEP prepares the full sync of one link.
+ * It needs POSITION_NOTHING_COPIED, so a delayed request cannot delete keys of the new copy. When
+ * this cluster is split, the child inherits the links, and the parent's get a new epoch.
  *
  * Records are removed with their link. From feature level 10, RECORD also accepts an empty link
  * name, for what a rollback must know about the cut-over. Such records outlast all links.
@@ -36,7 +45,8 @@
  * FINISH holds the leases that were copied from an etcd (etcd/state/import.h). A site needs no
  * hold, because it refuses keepalives while it is fenced.
  *
- * Below feature level 12, STOP removes any link, and there are no takeover records or holds.
+ * Below feature level 12, STOP removes any link. There are no takeover records or holds, and no
+ * EXISTING, BRANCH or SWEEP.
  *
  * A followed write that fails means that the copy differs from the source. That breaks the link:
  * AT is refused until START ... RESET, which also clears the position.
@@ -50,6 +60,9 @@
 #include "store/values/map.h"
 
 enum { FOLLOW_NUMBER = 2901 }; /* of the row of KV.FOLLOW */
+
+/* SWEEP's slots have a bit for each, including SLOT_OF_FIRST_SHARD. The source's pins follow. */
+enum { FOLLOWED_SLOTS_SIZE = SLOTS / 8 + 1 };
 
 /* Whether writes must be checked with follow_admits and follow_check_result. */
 static inline bool follow_is_active(const struct store *store)

@@ -15,14 +15,10 @@
 #define STORE_RECORDS_LINK_LOSSES_H
 
 #include "store/encoding/losses.h"
+#include "store/values/links.h"
 
-struct map;
 struct reply;
 struct store;
-
-#define LINK_RECORD_LOSS "loss:"
-#define LINK_RECORD_SKIP "skip:"
-#define LINK_RECORD_GUARDED "guarded"
 
 enum { LINK_LOSSES_LEVEL = 12 };
 

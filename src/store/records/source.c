@@ -2,11 +2,13 @@
 
 #include "store/commands/arguments.h"
 #include "store/commands/call.h"
+#include "store/encoding/shard_directory.h"
 #include "store/records/link_losses.h"
 #include "store/values/links.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 static const char source_key[] = "source";
 
@@ -45,8 +47,7 @@ struct source source_of(const struct map *map)
     return has_id && !reader.failed ? source : none;
 }
 
-/* Stores the stream, and replies OK. */
-static bool put_source(struct store *store, const struct source *source)
+static void store_source(struct store *store, const struct source *source)
 {
     struct buf value = {0};
     buf_put_sized(&value, slice_of_string(source->id));
@@ -57,8 +58,49 @@ static bool put_source(struct store *store, const struct source *source)
     buf_put_u64(&value, store->map.time_ms);
     map_put_in(&store->map, MIGRATION_DATABASE, slice_of_string(source_key), buf_slice(&value));
     buf_done(&value);
+}
+
+/* Stores the stream, and replies OK. */
+static bool put_source(struct store *store, const struct source *source)
+{
+    store_source(store, source);
     reply_put_ok(&store->page);
     return true;
+}
+
+/* ---- splits ---- */
+
+#define MARK "6b766170"
+
+enum { COUNT_AT = SOURCE_ID_SIZE - 4, MARK_AT = COUNT_AT - (sizeof MARK - 1) };
+
+void source_id_mark(char id[SOURCE_ID_SIZE + 1], unsigned slot_count)
+{
+    (void)snprintf(id + MARK_AT, SOURCE_ID_SIZE + 1 - MARK_AT, MARK "%04x", (uint16_t)slot_count);
+}
+
+bool source_id_count_slots(const char *id, unsigned *ret_count)
+{
+    if (memcmp(id + MARK_AT, MARK, sizeof MARK - 1) != 0) {
+        return false;
+    }
+    *ret_count = (unsigned)strtoul(id + COUNT_AT, NULL, 16);
+    return true;
+}
+
+void source_id_of_child(const struct shard_directory *after, char ret_id[SOURCE_ID_SIZE + 1])
+{
+    const unsigned child = (unsigned)after->count - 1;
+    (void)snprintf(ret_id, SOURCE_ID_SIZE + 1, "%016" PRIx64 "%016" PRIx64,
+                   after->rows[child].identity, after->id);
+    source_id_mark(ret_id, shard_directory_count_slots(after, child));
+}
+
+void source_begin_for_child(struct store *store, const struct shard_directory *after)
+{
+    struct source source = {.mark_index = store->index};
+    source_id_of_child(after, source.id);
+    store_source(store, &source);
 }
 
 /* ---- KV.SOURCE ---- */

@@ -20,6 +20,9 @@
 #include "store/encoding/command_row.h"
 #include "store/values/map.h"
 
+struct shard_directory;
+struct store;
+
 enum { SOURCE_NUMBER = 3001, SOURCE_ID_SIZE = 40 };
 
 struct source {
@@ -40,5 +43,30 @@ static inline uint64_t source_digest(const struct map *map)
 {
     return map_items_digest(map, MIGRATION_DATABASE);
 }
+
+/* ---- splits ---- */
+
+/*
+ * A shard's slots only ever shrink, so each id says how many its stream has begun with:
+ *
+ *     28 digits │ a fixed mark │ 4 digits: the number of slots; 0: unknown
+ */
+void source_id_mark(char id[SOURCE_ID_SIZE + 1], unsigned slot_count);
+
+/* Returns false if the id has no mark. */
+bool source_id_count_slots(const char *id, unsigned *ret_count);
+
+/*
+ * A standby site can follow a split, which it announces as REPLCONF CAPA LINK_SPLIT_NAME. At
+ * RELEASE, the parent's stream has this command, and then nothing about the moved keys:
+ *
+ *     PING "kvapp-split CHILD ID"
+ *
+ * At OWN, the child begins the stream with that id at offset 0.
+ */
+
+/* `after` is the directory whose last shard is the child. */
+void source_id_of_child(const struct shard_directory *after, char ret_id[SOURCE_ID_SIZE + 1]);
+void source_begin_for_child(struct store *store, const struct shard_directory *after);
 
 #endif

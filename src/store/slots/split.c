@@ -12,6 +12,7 @@
 #include "store/commands/arguments.h"
 #include "store/feature.h"
 #include "store/records/archives.h"
+#include "store/records/source.h"
 #include "store/slots/shared_items.h"
 #include "store/values/links.h"
 
@@ -187,7 +188,7 @@ static bool begin(struct step *step)
             step->store,
             "ERR the new shard must take some, but not all, of this shard's slots, and no others");
     }
-    if (map->followed != 0) {
+    if (!links_allow_split(map)) {
         return fail(step->store,
                     "ERR a migration or a standby site is following its source: end that first");
     }
@@ -223,7 +224,8 @@ static bool freeze(struct step *step)
 {
     struct shard_split *split = &step->split;
     step->given = shard_directory_decode(split->directory);
-    if (split->phase != SPLIT_COPYING || step->map->followed != 0 || !step->map->shard.is_ready ||
+    if (split->phase != SPLIT_COPYING || !links_allow_split(step->map) ||
+        links_are_being_cut_over(step->map) || !step->map->shard.is_ready ||
         step->given->rows[step->given->count - 1].identity != step->numbers[0]) {
         return false;
     }
@@ -263,9 +265,11 @@ static bool release(struct step *step)
     shard_store_split(step->map, &step->split);
     (void)shard_directory_merge(step->stored, step->given);
     split_store_directory(step->map, step->stored, shard_stored_own(step->map));
+    links_revoke(step->map);
     return true;
 }
 
+/* Links and a history id exist here only from feature level 12. */
 static bool own(struct step *step)
 {
     if (!decides(step)) {
@@ -274,46 +278,68 @@ static bool own(struct step *step)
     step->given = shard_directory_decode(step->split.directory);
     const unsigned child = (unsigned)step->given->count - 1;
     struct archives archives;
+    struct buf links = {0};
+    const bool has_standby = links_have_history_id(step->map) && source_of(step->map).id[0] != '\0';
     archives_load(step->map, &archives);
+    links_save_for_child(step->map, &links);
     split_forget(step->map);
     (void)shard_directory_merge(step->stored, step->given);
     split_store_directory(step->map, step->stored,
                           (struct shard_own){child, step->given->rows[child].identity});
     archives_inherit(step->store, &archives, step->split.index);
+    links_inherit(step->map, buf_slice(&links));
+    buf_done(&links);
+    if (has_standby) {
+        source_begin_for_child(step->store, step->given);
+    }
     return true;
 }
 
-/* Deletes the next foreign keys. Keys are not stored by slot, so a sweep visits all of them. */
+bool split_sweep_keys(struct map *map, struct slice cursor,
+                      bool (*is_doomed)(const struct map *map, struct slice key,
+                                        const void *context),
+                      const void *context, struct buf *next)
+{
+    struct buf doomed = {0};
+    struct elements_place place;
+    struct item room;
+    map_select(map, 0);
+    items_seek(&map->database->items, cursor, &place);
+    const struct item *item = items_next(&map->database->items, &place, &room);
+    for (size_t work = 0; item != NULL && work < SWEEP_WORK_MAX;
+         item = items_next(&map->database->items, &place, &room)) {
+        work += 1 + item->key.size / SWEEP_KEY_BYTES_PER_WORK;
+        if (is_doomed(map, item->key, context)) {
+            work += SWEEP_WORK_OF_DELETE;
+            buf_put_sized(&doomed, item->key);
+        }
+    }
+    const bool continues = item != NULL;
+    if (continues) {
+        buf_append_slice(next, item->key);
+    }
+    for (struct reader keys = reader_of(buf_slice(&doomed)); keys.left > 0;) {
+        map_delete(map, &(struct item){.key = reader_sized(&keys)});
+    }
+    buf_done(&doomed);
+    return continues;
+}
+
+static bool is_foreign(const struct map *map, struct slice key, const void *)
+{
+    return map_is_foreign(map, map->databases, key);
+}
+
 static bool sweep(struct step *step)
 {
     struct map *map = step->map;
     if (!map->shard.has_foreign_keys || step->split.phase == SPLIT_FROZEN) {
         return false;
     }
-    struct buf doomed = {0};
     struct buf next = {0};
-    struct elements_place place;
-    struct item room;
-    map_select(map, 0);
-    items_seek(&map->database->items, shard_sweep_cursor(map), &place);
-    const struct item *item = items_next(&map->database->items, &place, &room);
-    for (size_t work = 0; item != NULL && work < SWEEP_WORK_MAX;
-         item = items_next(&map->database->items, &place, &room)) {
-        work += 1 + item->key.size / SWEEP_KEY_BYTES_PER_WORK;
-        if (map_is_foreign(map, map->database, item->key)) {
-            work += SWEEP_WORK_OF_DELETE;
-            buf_put_sized(&doomed, item->key);
-        }
-    }
-    if (item != NULL) {
-        buf_append_slice(&next, item->key);
-    }
-    for (struct reader keys = reader_of(buf_slice(&doomed)); keys.left > 0;) {
-        map_delete(map, &(struct item){.key = reader_sized(&keys)});
-    }
+    const bool continues = split_sweep_keys(map, shard_sweep_cursor(map), is_foreign, NULL, &next);
     const struct slice cursor = buf_slice(&next);
-    shard_store_sweep_cursor(map, item == NULL ? NULL : &cursor);
-    buf_done(&doomed);
+    shard_store_sweep_cursor(map, continues ? &cursor : NULL);
     buf_done(&next);
     return true;
 }

@@ -16,6 +16,14 @@ bool split_execute(struct store *store, struct slice word, struct reader *argume
 void split_store_directory(struct map *map, const struct shard_directory *directory,
                            struct shard_own own);
 
+/* Deletes the `is_doomed` keys among the next ones of database 0, for about a millisecond. Keys are
+ * not stored by slot, so a sweep visits all of them. Returns false at the end, and otherwise
+ * appends the next cursor. */
+bool split_sweep_keys(struct map *map, struct slice cursor,
+                      bool (*is_doomed)(const struct map *map, struct slice key,
+                                        const void *context),
+                      const void *context, struct buf *next);
+
 /* Forgets a split that is in progress. */
 void split_forget(struct map *map);
 

@@ -228,3 +228,101 @@ bool link_next_record(const struct map *map, const char *link, struct buf *name,
     buf_done(&from);
     return exists;
 }
+
+/* ---- splits ---- */
+
+static bool has_nonzero_record(const struct map *map, const char *link, const char *name)
+{
+    uint64_t number = 0;
+    return link_find_number(map, link, name, &number) && number != 0;
+}
+
+bool links_allow_split(const struct map *map)
+{
+    for (struct source_link link = {0}; link_next(map, &link);) {
+        if (link.keyspace == FOLLOWED_REDIS &&
+            !has_nonzero_record(map, link.name, LINK_RECORD_SPLITS)) {
+            return false;
+        }
+    }
+    return map->followed != FOLLOWED_ETCD;
+}
+
+bool links_are_being_cut_over(const struct map *map)
+{
+    for (struct source_link link = {0}; link_next(map, &link);) {
+        if (has_nonzero_record(map, link.name, LINK_RECORD_FENCED)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool link_passes_record(struct slice name)
+{
+    return slice_has_prefix(name, slice_of_string(LINK_RECORD_SKIP)) ||
+           slice_is_one_of(name, LINK_RECORD_SITE " " LINK_RECORD_SPLITS " " LINK_RECORD_GUARDED
+                                                  " " LINK_RECORD_ORIGIN " " LINK_RECORD_SLOTS);
+}
+
+void links_revoke(struct map *map)
+{
+    for (struct source_link link = {0}; link_next(map, &link);) {
+        if (link.keyspace == FOLLOWED_REDIS) {
+            link.epoch = map->revision;
+            link_store(map, &link);
+        }
+    }
+}
+
+static void save_item(const struct map *map, struct slice key, struct buf *out)
+{
+    struct item room;
+    const struct item *item = map_find_stored(map, MIGRATION_DATABASE, key, &room);
+    if (item != NULL && item->type == TYPE_STRING) {
+        buf_put_sized(out, key);
+        buf_put_sized(out, item->value);
+    }
+}
+
+static void save_record(const struct map *map, const char *link, struct slice name, struct buf *out)
+{
+    struct buf key = record_key(link, name);
+    save_item(map, buf_slice(&key), out);
+    buf_done(&key);
+}
+
+void links_save_for_child(const struct map *map, struct buf *out)
+{
+    char room[KEY_ROOM];
+    struct buf name = {0};
+    struct buf value = {0};
+    save_record(map, "", slice_of_string(RECORD_HISTORY_ID), out);
+    for (struct source_link link = {0}; link_next(map, &link);) {
+        if (link.keyspace != FOLLOWED_REDIS) {
+            continue;
+        }
+        save_item(map, key_of(link.name, room), out);
+        for (buf_clear(&name); link_next_record(map, link.name, &name, &value);) {
+            if (link_passes_record(buf_slice(&name))) {
+                save_record(map, link.name, buf_slice(&name), out);
+            }
+        }
+    }
+    buf_done(&name);
+    buf_done(&value);
+}
+
+void links_inherit(struct map *map, struct slice saved)
+{
+    for (struct reader items = reader_of(saved); items.left > 0;) {
+        const struct slice key = reader_sized(&items);
+        map_put_in(map, MIGRATION_DATABASE, key, reader_sized(&items));
+    }
+    CHECK(links_load(map));
+}
+
+bool links_have_history_id(const struct map *map)
+{
+    return has_nonzero_record(map, "", RECORD_HISTORY_ID);
+}

@@ -24,13 +24,27 @@ enum { LINKS_COUNT_MAX = 1024, LINK_TEXT_SIZE = 256 /* with the zero byte */ };
 #define LINK_PHASE_FOLLOWING "following"
 #define LINK_PHASE_FENCED "fenced"     /* Never noted: it is shown for LINK_RECORD_FENCED. */
 #define LINK_PHASE_DIVERGED "diverged" /* The cluster may have writes that the source lacks. */
-#define LINK_PHASE_SPLIT "split"       /* The source was split, so following it has stopped. */
 #define LINK_PHASE_FAILED "failed"     /* The copy differs from the source. */
 
 /* Records that servers interpret. Both are decimal numbers. */
 #define LINK_RECORD_SITE "site" /* The source is kvapp: its last revision; 0: unknown */
 /* When a cut-over began to fence the source, in Unix ms; 0: it was abandoned. */
 #define LINK_RECORD_FENCED "fenced"
+/* 1: the link's program can follow a split of this shard. It is written only from feature level 12,
+ * because older servers would refuse that split. */
+#define LINK_RECORD_SPLITS "splits"
+
+/* The records of losses: store/records/link_losses.h. */
+#define LINK_RECORD_LOSS "loss:"
+#define LINK_RECORD_SKIP "skip:"
+#define LINK_RECORD_GUARDED "guarded"
+
+/* Records that servers only pass on: see link_passes_record. */
+#define LINK_RECORD_ORIGIN "origin" /* which server or history the source was */
+#define LINK_RECORD_SLOTS "slots"   /* a digest of a Redis Cluster's slots */
+
+/* The position of a Redis link whose full sync has not stored a key yet. */
+#define POSITION_NOTHING_COPIED "copy 0"
 
 /* Records that belong to no link, and that servers write from feature level 12 on. */
 /* With a link's name: the source of that link, a site that a takeover has not fenced yet. */
@@ -92,6 +106,31 @@ bool link_next_record(const struct map *map, const char *link, struct buf *name,
 /* Reads a numeric record. Returns false if the record is missing or is not a number. */
 bool link_find_number(const struct map *map, const char *link, const char *name,
                       uint64_t *ret_number);
+
+/* ---- splits ---- */
+
+#define LINK_SPLIT_NAME "kvapp-split" /* in a source's stream: store/records/source.h */
+
+/* Whether the links allow this shard to be split. One that only blocks writes does not. */
+bool links_allow_split(const struct map *map);
+
+/* Whether a cut-over has recorded its intent. It must find the shards that it has counted. */
+bool links_are_being_cut_over(const struct map *map);
+
+/* Whether a link passes this record on when it branches, or when its shard is split. The others,
+ * such as losses, are kept up to date in one place only. */
+bool link_passes_record(struct slice name);
+
+/* Whether a standby site has followed this history, at feature level 12 or later. */
+bool links_have_history_id(const struct map *map);
+
+/* Gives all Redis links a new epoch, so that their program notices a split. */
+void links_revoke(struct map *map);
+
+/* Around the entry that clears a child's MIGRATION_DATABASE: saves and restores the Redis links and
+ * RECORD_HISTORY_ID. */
+void links_save_for_child(const struct map *map, struct buf *out);
+void links_inherit(struct map *map, struct slice saved);
 
 /* Sets map->followed from the items of a snapshot. Returns false if a link is malformed. */
 bool links_load(struct map *map);

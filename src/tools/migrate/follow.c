@@ -19,44 +19,23 @@
  * The last two steps do not need the source, and a signal takes effect only after them.
  */
 
-enum { POLL_MS = 5 };
-
-/* Waits until the other links of the group have come this far. Either all links pass, or none. */
-static bool await_group(struct link_follower *follower)
-{
-    struct applier *applier = &follower->applier;
-    struct link_group *group = follower->group;
-    if (group == NULL) {
-        return true;
-    }
-    const size_t goal = ++follower->barrier_count * group->count;
-    for (size_t arrivals = atomic_fetch_add(&group->arrivals, 1) + 1; arrivals < goal;
-         arrivals = atomic_load(&group->arrivals)) {
-        if (!applier_poll(applier) || !applier_sleep(applier, POLL_MS)) {
-            return false;
-        }
-        if (atomic_load(&group->has_ended) && atomic_load(&group->arrivals) < goal) {
-            return applier_end(applier, LINK_INTERRUPTED);
-        }
-    }
-    return true;
-}
-
-/* All links are marked as partial before any key is deleted, so that none resumes without its
+/* All shards are marked as partial before any key is deleted, so that none resumes without its
  * keys. etcd's copy begins with a request that deletes them. */
 static bool clear(struct link_follower *follower)
 {
     struct applier *applier = &follower->applier;
-    if (!await_group(follower) || !applier_submit(applier, follower->nothing_copied) ||
-        !applier_drain(applier) || !await_group(follower)) {
+    applier->skipped = 0;
+    if (!applier_submit(applier, follower->nothing_copied) || !applier_drain(applier)) {
         return false;
     }
-    if (applier->link->keyspace != FOLLOWED_ETCD && follow_is_first(follower)) {
+    if (applier->link->keyspace != FOLLOWED_ETCD && applier->flushed != 0) {
         request_put(applier_add(applier), WORDS("FLUSHALL"));
+    }
+    if (applier->link->keyspace != FOLLOWED_ETCD && !follower->is_secondary) {
         request_put(applier_add(applier), WORDS("FUNCTION", "FLUSH"));
     }
     return applier_submit(applier, follower->nothing_copied) && applier_drain(applier) &&
-           await_group(follower);
+           (follower->steps->sweep == NULL || follower->steps->sweep(follower));
 }
 
 /* ---- the staged copy ---- */
@@ -230,19 +209,10 @@ static bool enter_connecting(struct link_follower *follower)
 
 static bool accept_offer(struct link_follower *follower, enum source_offer offer)
 {
-    struct applier *applier = &follower->applier;
-    if (offer == OFFER_NOTHING || offer == OFFER_LOST_COPY) {
-        return follower->group != NULL && applier_end(applier, LINK_LOST_PRIMARY);
+    if (offer != OFFER_CHANGES && (offer != OFFER_COPY || !follow_copy(follower))) {
+        return false;
     }
-    if (follower->group != NULL && offer == OFFER_COPY &&
-        (!follower->group->copies || follower->barrier_count > 0)) {
-        migrate_say("%s cannot resume, so all shards are copied again", follower->name);
-        return applier_end(applier, LINK_NEEDS_COPY);
-    }
-    if (offer == OFFER_COPY && !follow_copy(follower)) {
-        return follower->group != NULL && applier_end(applier, LINK_NEEDS_COPY);
-    }
-    applier->phase = LINK_PHASE_FOLLOWING;
+    follower->applier.phase = LINK_PHASE_FOLLOWING;
     return true;
 }
 

@@ -37,16 +37,8 @@ struct follow_steps {
     void (*stream)(struct link_follower *follower);
     /* Returns why the last step ended, or NULL if the step has already printed the reason. */
     const char *(*problem)(struct link_follower *follower);
-};
-
-/* The links of a Redis Cluster's shards, each with its own thread. They share the keyspace, and
- * nothing can delete only one shard's keys. So they are copied together, and only once per group.
- */
-struct link_group {
-    size_t count;
-    bool copies; /* No link resumes. */
-    atomic_size_t arrivals;
-    atomic_bool has_ended; /* A link has ended, so the others must not wait for it. */
+    /* Deletes the link's keys in the shards that it may not flush. It may be NULL. */
+    bool (*sweep)(struct link_follower *follower);
 };
 
 /* A source embeds this struct, initializes the applier, and sets the fields up to `may_replace`. */
@@ -55,21 +47,13 @@ struct link_follower {
     const struct follow_steps *steps;
     const char *name;           /* for messages */
     const char *nothing_copied; /* a partial position */
-    struct link_group *group;   /* NULL: the source has only this link */
-    bool is_first;              /* in its group */
+    bool is_secondary;          /* Another link brings the functions and indexes. */
     bool may_replace;           /* The cluster has no keys that must be kept. */
 
     uint64_t key_count; /* set by the steps */
 
-    size_t barrier_count;
     struct spool staged;
 };
-
-/* Whether this link deletes the old keys and copies the functions, which all shards share. */
-static inline bool follow_is_first(const struct link_follower *follower)
-{
-    return follower->group == NULL || follower->is_first;
-}
 
 /* Whether an existing link can continue. If not, prints why. */
 bool follow_check_link(const struct source_link *link);

@@ -155,7 +155,7 @@ static bool fence_part(const struct hand_over *hand_over, const struct hand_over
     if (!target_find(target, link)) {
         return false;
     }
-    if (target->shard_count > 0 && link->keyspace == FOLLOWED_REDIS && !hand_over->covers_shards) {
+    if (target->shard_count > 1 && link->keyspace == FOLLOWED_REDIS && !hand_over->covers_shards) {
         target->channel.is_refused = true;
         return channel_fail(&target->channel,
                             "a forced rollback must work while shards are down, so list them all "
@@ -171,10 +171,10 @@ static bool fence_part(const struct hand_over *hand_over, const struct hand_over
             return false;
         }
     }
-    if (hand_over->includes_etcd &&
+    if (hand_over->includes_etcd && target->shard == 0 &&
         (!target_find(target, &of_etcd) ||
          (of_etcd.position[0] == '\0' &&
-          (!target_start(target, &of_etcd, true) ||
+          (!target_start(target, &of_etcd, LINK_RESETS) ||
            !target_note(target, &of_etcd, LINK_PHASE_DIVERGED, 0, &reply))))) {
         return false;
     }

@@ -103,6 +103,7 @@ bool migration_open(struct migration *migration)
     migration->source_tls = NULL;
     migration->target = (struct target){0};
     migration->other_shards = NULL;
+    layout_set(&migration->layout, NULL);
     if (io_new(is_portable ? IO_BACKEND_PORTABLE : IO_BACKEND_AUTO, reason, sizeof reason,
                &migration->io) != 0) {
         return migrate_fail("%s", reason);
@@ -115,14 +116,98 @@ bool migration_open(struct migration *migration)
            migrate_fail("%s", reason);
 }
 
-bool migration_open_shards(struct migration *migration)
+/* Adds the target of the next shard. `directory` is as for target_choose_shard. */
+static bool add_shard(struct migration *migration, const struct shard_directory *directory)
+{
+    if (migration->other_shards == NULL) {
+        migration->other_shards = memory_new(SHARDS_MAX - 1, sizeof *migration->other_shards);
+    }
+    const unsigned shard = (unsigned)migration->layout.count++;
+    struct target *target = migration_target(migration, shard);
+    return (target_init(target, migration->io, &migration->connection) &&
+            target_choose_shard(target, shard, directory)) ||
+           migrate_fail_at(target);
+}
+
+bool migration_list_shards(struct migration *migration)
+{
+    bool is_open = true;
+    while (is_open && migration->layout.count < migration->target.shard_count) {
+        is_open = add_shard(migration, migration->target.directory);
+    }
+    return is_open;
+}
+
+/* A new connection reads the directory. */
+static bool reconnect(struct target *target)
+{
+    struct response reply;
+    channel_close(&target->channel);
+    return target_call(target, WORDS("PING"), &reply) || migrate_fail_at(target);
+}
+
+/* Only the parent of a split is certain to know of it. */
+static bool merge_directories(struct migration *migration, struct shard_directory *directory)
+{
+    for (size_t shard = 1; shard < directory->count; shard++) {
+        if (shard == migration->layout.count && !add_shard(migration, directory)) {
+            return false;
+        }
+        struct target *target = migration_target(migration, shard);
+        if (!reconnect(target)) {
+            return false;
+        }
+        if (!shard_directory_is_related(directory, target->directory)) {
+            return migrate_fail("shard %zu belongs to another cluster than shard 0; check "
+                                "--cluster",
+                                shard);
+        }
+        (void)shard_directory_merge(directory, target->directory);
+    }
+    return directory->count >= migration->target.shard_count ||
+           migrate_fail("the cluster has %zu shards, but --cluster lists more", directory->count);
+}
+
+bool migration_find_shards(struct migration *migration)
+{
+    if (!reconnect(&migration->target)) {
+        return false;
+    }
+    struct shard_directory *directory = migration->target.directory;
+    const bool is_found = directory == NULL || merge_directories(migration, directory);
+    if (is_found) {
+        layout_set(&migration->layout, directory);
+    }
+    return is_found;
+}
+
+bool migration_copy_shards(struct migration *migration, const struct migration *original)
 {
     migration->other_shards = memory_new(SHARDS_MAX - 1, sizeof *migration->other_shards);
-    for (unsigned shard = 1; shard < migration->target.shard_count; shard++) {
+    migration->layout = original->layout;
+    for (unsigned shard = 0; shard < original->layout.count; shard++) {
         struct target *target = migration_target(migration, shard);
-        if (!target_init(target, migration->io, &migration->connection) ||
-            !target_choose_shard(target, shard, migration->target.directory)) {
+        const struct target *model =
+            shard == 0 ? &original->target : &original->other_shards[shard - 1];
+        if (shard > 0 && !target_init(target, migration->io, &migration->connection)) {
             return migrate_fail_at(target);
+        }
+        target->shard = shard;
+        target->servers = model->servers;
+        target->shard_count = model->shard_count;
+    }
+    return true;
+}
+
+bool migration_check_unsplit(struct migration *migration)
+{
+    for (size_t shard = 0; shard < migration->layout.count; shard++) {
+        struct target *target = migration_target(migration, shard);
+        if (!reconnect(target)) {
+            return false;
+        }
+        if (layout_is_outdated(&migration->layout, target->directory)) {
+            return migrate_fail("the cluster has just been split; run this command again");
         }
     }
     return true;
@@ -160,7 +245,7 @@ bool migration_start_link(const struct migration *migration, struct target *targ
                           struct source_link *link, bool resets)
 {
     text_copy(link->source, sizeof link->source, slice_of_string(migration->url.shown));
-    return target_start(target, link, resets);
+    return target_start(target, link, resets ? LINK_RESETS : LINK_CONTINUES);
 }
 
 static bool run(struct migration *migration)

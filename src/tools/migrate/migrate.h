@@ -22,20 +22,34 @@ struct migration {
     struct cli_connection connection;
     struct io *io;
     struct io_tls *source_tls;   /* NULL: plain TCP */
-    struct target target;        /* with shards: shard 0, or that of a follower's thread */
-    struct target *other_shards; /* from shard 1, after migration_open_shards */
+    struct target target;        /* with shards: shard 0 */
+    struct target *other_shards; /* from shard 1 */
+    struct layout layout;        /* of the cluster. Its count is that of the targets. */
 };
 
 /* Returns the exit status. SIGINT, SIGTERM and SIGHUP are held: see config/program/interrupt.h. */
 int migrate_main(const struct options *options);
 
 /* Creates the io, the target and the TLS context, which belong to one thread. Another thread opens
- * its own copy of the struct. Call migration_close even after a failure. */
+ * its own copy of the struct, which then has only shard 0. Call migration_close even after a
+ * failure. */
 bool migration_open(struct migration *migration);
 void migration_close(struct migration *migration);
 
-/* Adds a target for each further shard, without connecting. Prints why it fails. */
-bool migration_open_shards(struct migration *migration);
+/* These add the targets of the other shards, and print why they fail. The first asks every shard,
+ * and sets the layout. The second takes both from another thread's migration. The third neither
+ * connects nor finds the slots. */
+bool migration_find_shards(struct migration *migration);
+bool migration_copy_shards(struct migration *migration, const struct migration *original);
+bool migration_list_shards(struct migration *migration);
+
+/* Asks every shard, and fails with a message if one has been split since migration_find_shards. */
+bool migration_check_unsplit(struct migration *migration);
+
+static inline unsigned migration_all_shards(const struct migration *migration)
+{
+    return SHARD_BIT(migration->layout.count) - 1;
+}
 
 static inline struct target *migration_target(struct migration *migration, size_t shard)
 {

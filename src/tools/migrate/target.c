@@ -99,60 +99,69 @@ bool target_is_wrong_shard(const struct target *target, const struct response *r
            target->directory->owners[slot] != target->shard;
 }
 
-static bool fail_report(struct channel *channel, const struct response *error)
+static bool take_report(struct channel *channel, struct response report, unsigned *ret_shard,
+                        struct shard_directory **ret_directory)
 {
-    const bool is_unassembled = slice_contains(error->text, "shard assemble");
-    channel->is_refused = is_unassembled || !error_is_transient(error);
-    return channel_fail(channel, "%.*s%s", SHOWN(error->text),
-                        is_unassembled ? ". For a migration from a Redis Cluster, add --like and "
-                                         "its URL to that command"
-                                       : "");
+    if (report.type == '-') {
+        channel->is_refused =
+            slice_contains(report.text, "shard assemble") || !error_is_transient(&report);
+        return channel_fail(channel, "%.*s", SHOWN(report.text));
+    }
+    *ret_shard = (unsigned)response_next(&report).number;
+    for (int i = 0; i < 3; i++) {
+        (void)response_next(&report);
+    }
+    *ret_directory =
+        report.type == '*' ? shard_directory_decode(response_next(&report).text) : NULL;
+    for (int i = 0; i < 4; i++) { /* the state of a split */
+        (void)response_next(&report);
+    }
+    if (*ret_directory != NULL) {
+        (void)pins_decode(response_next(&report).text, &(*ret_directory)->pins);
+    }
+    return true;
+}
+
+bool channel_read_directory(struct channel *channel, unsigned *ret_shard,
+                            struct shard_directory **ret_directory)
+{
+    struct response report;
+    return channel_call(channel, WORDS("KV.SHARDS"), &report) &&
+           take_report(channel, report, ret_shard, ret_directory);
 }
 
 /* Takes the reply to KV.SHARDS, and checks that the server belongs to the target's shard. */
 static bool check_shard(struct target *target, struct response report)
 {
     struct channel *channel = &target->channel;
-    if (report.type == '-') {
-        return fail_report(channel, &report);
-    }
-    const int64_t number = response_next(&report).number;
+    struct shard_directory *directory = NULL;
     const bool is_first_contact = target->shard_count == 0;
-    for (int i = 0; i < 3; i++) {
-        (void)response_next(&report);
+    unsigned number = 0;
+    if (!take_report(channel, report, &number, &directory)) {
+        return false;
     }
-    const struct slice encoded = response_next(&report).text;
-    if (target->directory == NULL) {
-        target->directory = shard_directory_decode(encoded);
-    }
-    const struct shard_directory *directory = target->directory;
-    if (directory == NULL || report.type != '*') {
+    if (directory == NULL) {
         channel->is_refused = true;
         return channel_fail(channel, "it is not a shard; check --cluster");
     }
-    (void)response_next(&report); /* the ticket */
-    (void)response_next(&report); /* whether it is sweeping */
-    if (response_next(&report).number != SPLIT_NONE) {
-        channel->is_refused = true;
-        return channel_fail(channel,
-                            "shard %" PRId64 " is being split; wait for that, or run `kvapp client "
-                            "shard cancel`",
-                            number);
-    }
-    if (is_first_contact && !target_choose_shard(target, 0, directory)) {
-        return false;
-    }
-    if (target->shard_count < directory->count && directory->rows[target->shard_count].has_parent) {
-        target->shard_count = directory->count; /* --cluster is from before a split. */
-    }
-    if (target->shard_count != directory->count) {
+    free(target->directory);
+    target->directory = directory;
+    /* The shard may not know of the latest split yet, and --cluster may be from before it. */
+    if (target->shard_count < directory->count && !is_first_contact &&
+        !directory->rows[target->shard_count].has_parent) {
         channel->is_refused = true;
         return channel_fail(channel, "its cluster has %zu shards; list them all in --cluster",
                             directory->count);
     }
+    if (is_first_contact && directory->count > 1 && !target_choose_shard(target, 0, directory)) {
+        return false;
+    }
+    target->shard_count = larger(target->shard_count, directory->count);
     if (number != target->shard) {
-        channel->is_refused = !is_first_contact;
-        return channel_fail(channel, "it belongs to shard %" PRId64 "; check --cluster", number);
+        /* The servers of a new shard report their parent until they have taken over. */
+        channel->is_refused = !is_first_contact &&
+                              target->shard < address_list_count_shards(target->options->cluster);
+        return channel_fail(channel, "it belongs to shard %u; check --cluster", number);
     }
     return true;
 }
@@ -177,6 +186,11 @@ static bool find_leader(struct target *target, char ret_leader[ADDRESS_SIZE_MAX]
 {
     struct channel *channel = &target->channel;
     struct response reply;
+    if (target->shard_count == 1) { /* Its first split may have been cancelled. */
+        target->shard_count = 0;
+        free(target->directory);
+        target->directory = NULL;
+    }
     if (!channel_call(channel, WORDS("SENTINEL", "get-master-addr-by-name", "mymaster"), &reply)) {
         return false;
     }
@@ -196,19 +210,24 @@ static bool find_leader(struct target *target, char ret_leader[ADDRESS_SIZE_MAX]
     return (is_plain && target->shard_count == 0) || find_shard_leader(target, reply, ret_leader);
 }
 
-/* Any server works, but the leader saves a network hop. Without shards, only check-slots needs
- * KV.SPANSLOTS, so a user may lack the permission for it. */
+/* Makes the server treat the connection as one for its own shard, at any port. Without shards, only
+ * check-slots needs KV.SPANSLOTS, so a user may lack the permission for it. */
+static bool open_for_shard(struct target *target, const char *address)
+{
+    struct response reply = {0};
+    return channel_open(&target->channel, address) &&
+           (target->shard_count == 0 ? channel_call : channel_demand)(
+               &target->channel, WORDS("KV.SPANSLOTS"), &reply);
+}
+
+/* Any server works, but the leader saves a network hop. */
 static bool open_server(struct target *target, const char *address)
 {
-    struct channel *channel = &target->channel;
-    struct response reply = {0};
     char leader[ADDRESS_SIZE_MAX] = "";
-    return channel_open(channel, address) && find_leader(target, leader) &&
-           (strcmp(leader, channel->address) == 0 ||
+    return open_for_shard(target, address) && find_leader(target, leader) &&
+           (strcmp(leader, target->channel.address) == 0 ||
             address_list_find_address(&target->servers, leader) == NULL ||
-            channel_open(channel, leader)) &&
-           (target->shard_count == 0 ? channel_call
-                                     : channel_demand)(channel, WORDS("KV.SPANSLOTS"), &reply);
+            open_for_shard(target, leader));
 }
 
 static bool try_servers(struct target *target)
@@ -403,13 +422,14 @@ bool target_find(struct target *target, struct source_link *link)
     return true;
 }
 
-bool target_start(struct target *target, struct source_link *link, bool resets)
+bool target_start(struct target *target, struct source_link *link, enum link_start how)
 {
+    static const char *const options[] = {[LINK_RESETS] = "RESET", [LINK_EXISTS] = "EXISTING"};
     struct response reply;
     if (!target_demand(target,
                        WORDS("KV.FOLLOW", "START", link->name,
                              link->keyspace == FOLLOWED_ETCD ? "ETCD" : "REDIS", link->source,
-                             resets ? "RESET" : NULL),
+                             options[how]),
                        &reply)) {
         return false;
     }

@@ -15,7 +15,7 @@
 #include "store/records/follow.h"
 #include "store/values/links.h"
 #include "tools/common/cli.h"
-#include "tools/connection/resp_channel.h"
+#include "tools/migrate/layout.h"
 
 struct target {
     struct channel channel;
@@ -27,7 +27,7 @@ struct target {
     unsigned shard;
     /* 0: The cluster has no shards, or --cluster lists only one and no server has replied yet. */
     size_t shard_count;
-    struct shard_directory *directory; /* from the first connection to a shard; never changes */
+    struct shard_directory *directory; /* as of the last connection; NULL without shards */
 };
 
 /* Does not connect yet. `connection` must outlive the target. */
@@ -47,6 +47,11 @@ struct target_name target_name(const struct target *target);
 
 /* Whether the reply says that a key belongs to another shard. */
 bool target_is_wrong_shard(const struct target *target, const struct response *reply);
+
+/* Sends KV.SHARDS to a kvapp server. The caller frees the directory, which is NULL without shards.
+ */
+bool channel_read_directory(struct channel *channel, unsigned *ret_shard,
+                            struct shard_directory **ret_directory);
 
 /* Connects to the next server that responds. Tries each server once. */
 bool target_connect(struct target *target);
@@ -101,8 +106,14 @@ bool target_list(struct target *target, bool is_etcd, struct source_link **ret_l
 /* Reloads the link called link->name. If it does not exist, link->epoch becomes 0. */
 bool target_find(struct target *target, struct source_link *link);
 
+enum link_start {
+    LINK_CONTINUES,
+    LINK_RESETS,
+    LINK_EXISTS, /* The link continues, and is not created. It needs feature level 12. */
+};
+
 /* Creates or takes over the link with this name, keyspace and source, and fills in the rest. */
-bool target_start(struct target *target, struct source_link *link, bool resets);
+bool target_start(struct target *target, struct source_link *link, enum link_start how);
 
 /* The reply is OK, or an error: NOLINK after a cut-over, FENCED after a takeover. */
 bool target_note(struct target *target, const struct source_link *link, const char *phase,

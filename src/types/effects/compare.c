@@ -1,6 +1,7 @@
 #include "types/effects/compare.h"
 
 #include "store/tree/item_record.h"
+#include "store/values/map.h"
 #include "types/dump/dump.h"
 #include "types/dump/index_record.h"
 #include "types/dump/needs.h"
@@ -137,7 +138,8 @@ static void compare_keys(struct emitter *out, uint8_t database,
     while (!out->state.is_lost && elements_diff_next(&diff)) {
         const struct slice key =
             diff.after.has_element ? diff.after.element.key : diff.before.element.key;
-        if (is_omitted(before, key) || is_omitted(after, key)) {
+        if (is_omitted(before, key) || is_omitted(after, key) ||
+            (after->owner != NULL && !shard_state_owns_key(after->owner, key))) {
             continue;
         }
         const struct item *old = item_of(&diff.before, &rooms[0]);

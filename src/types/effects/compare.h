@@ -9,10 +9,13 @@
 #include "store/values/collection.h"
 #include "types/effects/emitter.h"
 
+struct shard_state;
+
 /* A version of a database, as a replica has it. */
 struct replicated_database {
     const struct items *items;
     struct slice omitted; /* the key of the change stream if it is among the items, or empty */
+    const struct shard_state *owner; /* Changes of other shards' keys are omitted. NULL: none */
 };
 
 /* Compares a database. Ignores it unless it has keys of clients, libraries or indexes. */

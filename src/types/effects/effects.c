@@ -6,11 +6,15 @@
 #include "store/commands/internal_call.h"
 #include "store/encoding/reply_value.h"
 #include "store/executor/executor.h"
+#include "store/records/source.h"
+#include "store/slots/records.h"
+#include "store/values/links.h"
 #include "store/values/savepoint.h"
 #include "types/dump/load.h"
 #include "types/effects/compare.h"
 #include "types/effects/verbatim.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 struct effects {
@@ -23,6 +27,7 @@ struct effects {
     verbatim_function *emit; /* NULL: the states are compared */
     uint64_t digest_before;  /* with `emit` */
     struct savepoint before; /* without it */
+    bool was_frozen;         /* by a split */
     /* A large RESTORE is several KV.LOAD calls. They share `before` and are compared as one write,
      * so that a long stream can be sent whole. */
     bool is_loading;
@@ -204,8 +209,13 @@ static void end_comparison(struct store *store, const struct replica *replica)
 {
     struct map *map = &store->map;
     for (unsigned i = 0; i < map->database_count; i++) {
-        const struct replicated_database after = replicated(map->databases, i, map->settings);
-        compare_database(&store->effects->out, i, &replica->databases[i], &after);
+        struct replicated_database after = replicated(map->databases, i, map->settings);
+        after.owner = i == 0 && map->shard.is_set && map->shard.is_ready ? &map->shard : NULL;
+        const bool is_foreign =
+            i > 0 && i < DATABASES && map->shard.is_set && map->shard.number != 0;
+        if (!is_foreign) {
+            compare_database(&store->effects->out, i, &replica->databases[i], &after);
+        }
     }
     savepoint_release(&store->effects->before, map);
 }
@@ -270,6 +280,20 @@ static void emit_swap(struct emitter *out, struct reader arguments, struct repli
     replica->databases[numbers[1]] = first;
 }
 
+/* ---- splits ---- */
+
+static void emit_split(struct emitter *out, const struct map *map)
+{
+    struct shard_directory *after = shard_directory_decode(shard_stored_split(map).directory);
+    char id[SOURCE_ID_SIZE + 1];
+    char text[sizeof LINK_SPLIT_NAME + 24 + SOURCE_ID_SIZE];
+    source_id_of_child(after, id);
+    (void)snprintf(text, sizeof text, LINK_SPLIT_NAME " %zu %s", after->count - 1, id);
+    emitter_command(out, "PING");
+    emitter_word(out, text);
+    free(after);
+}
+
 /* ---- writes ---- */
 
 /* Whether the write is to uploads or to etcd's keyspace. */
@@ -311,6 +335,7 @@ void effects_before_write(struct store *store, const struct command *command)
         return;
     }
     end_loading(store);
+    effects->was_frozen = store->map.shard.phase == SPLIT_FROZEN;
     effects->emit = verbatim_find(&store->map, command);
     if (effects->emit != NULL) {
         effects->digest_before = digest_of_keys(&store->map, command);
@@ -339,6 +364,8 @@ void effects_after_write(struct store *store, const struct command *command,
             emit_flush(&effects->out, command->database, &replica);
         } else if (has_swapped(command, reply)) {
             emit_swap(&effects->out, reader_of(command->arguments), &replica);
+        } else if (effects->was_frozen && store->map.shard.phase == SPLIT_RELEASED) {
+            emit_split(&effects->out, &store->map);
         }
         end_comparison(store, &replica);
     }

@@ -11,6 +11,9 @@
  * The change stream is omitted, because its ids are this cluster's revisions. A value of another
  * type under its name is replicated, and so is the stream once it is disabled or renamed.
  *
+ * The keys that a split has moved are omitted, too, since a standby site gets them from the new
+ * shard. store/records/source.h has the command that announces the split.
+ *
  * A write is translated in one of two ways:
  *
  * - Commands whose rows have `verbatim` are passed on, since Redis executes them identically.

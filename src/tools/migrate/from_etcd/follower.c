@@ -250,7 +250,7 @@ bool etcd_follower_start(struct etcd_follower *follower)
     }
     (void)snprintf(follower->nothing_copied, LINK_TEXT_SIZE, "%" PRIx64 " 0 0",
                    follower->source.cluster_id);
-    memcpy(follower->base.applier.committed, link->position, LINK_TEXT_SIZE);
+    applier_reload(&follower->base.applier);
     follower->base.steps = &steps;
     follower->base.name = "etcd";
     follower->base.nothing_copied = follower->nothing_copied;
@@ -491,7 +491,7 @@ bool etcd_follower_await(struct etcd_follower *follower)
         }
         const struct position position = position_of(follower, follower->link.position);
         follower->revision = position.revision;
-        memcpy(follower->base.applier.committed, follower->link.position, LINK_TEXT_SIZE);
+        applier_reload(&follower->base.applier);
         if (follower->link.epoch != 0 && follower->link.error[0] == '\0' && position.is_of_source &&
             position.is_complete && position.revision >= follower->source.revision) {
             return true;
@@ -560,8 +560,8 @@ static const char *problem_step(struct link_follower *base)
     return describe_setback(follower_of(base));
 }
 
-static const struct follow_steps steps = {connect_step, check_history_step, copy_step, stream_step,
-                                          problem_step};
+static const struct follow_steps steps = {connect_step, check_history_step, copy_step,
+                                          stream_step,  problem_step,       NULL};
 
 bool etcd_follower_resume(struct etcd_follower *follower)
 {

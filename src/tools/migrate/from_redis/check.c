@@ -165,8 +165,9 @@ struct check {
     bool has_json;
     uint32_t sampled_types; /* type_bit */
     struct missing_types missing;
-    struct memory_estimate memory; /* of the keys for one target */
-    uint64_t memory_size;          /* of those for all targets so far */
+    struct memory_estimate memory;
+    uint64_t weights[SHARDS_MAX]; /* of the keys for each of the cluster's shards */
+    uint64_t weight;              /* their sum */
 };
 
 /* ---- keys ---- */
@@ -254,10 +255,6 @@ static bool check_key(struct check *check, struct slice key, struct buf *noted)
     }
     (void)number_parse_digits(slice_of_string(check->scan.database), &database);
     const char *problem = type == NULL ? unknown : source_key_problem(key, database);
-    if (problem == NULL && database != 0 &&
-        source_target(check->source, check->shard)->shard != 0) {
-        problem = "only shard 0 has databases 1 to 15";
-    }
     check->key_count++;
     if (problem != NULL) {
         report_key(check, key, problem);
@@ -266,6 +263,9 @@ static bool check_key(struct check *check, struct slice key, struct buf *noted)
         struct noted_key one = {key, type, size, memory_estimate_wants(&check->memory, key, size),
                                 known == TYPE_JSON && size <= SAMPLED_KEY_SIZE_MAX &&
                                     !check->source->is_kvapp};
+        check->weights[layout_owner(&check->source->migration->layout, database, key)] +=
+            weight_of(size);
+        check->weight += weight_of(size);
         /* One key of each type shows whether kvapp can read the source's version of its format. */
         if (known < VALUE_TYPES && size <= SAMPLED_KEY_SIZE_MAX) {
             one.is_sampled |=
@@ -473,8 +473,8 @@ static bool check_memory(struct check *check, struct target *target)
     /* The migration replaces the keys that the cluster has now. */
     const uint64_t room = response_info_number(info.text, "migration_free_memory") +
                           response_info_number(info.text, "used_memory_keys");
-    const uint64_t needed = memory_estimate_bytes(&check->memory);
-    check->memory_size += needed;
+    const double share = (double)check->weights[target->shard] / (double)larger(check->weight, 1);
+    const uint64_t needed = (uint64_t)(share * (double)memory_estimate_bytes(&check->memory));
     if (needed > room - room / TIGHT_PARTS) {
         check->problem_count += needed > room;
         migrate_say(
@@ -486,13 +486,11 @@ static bool check_memory(struct check *check, struct target *target)
     return true;
 }
 
-/* `shard` is the first primary of a target. */
-static bool check_empty(struct check *check, const struct shard *shard)
+static bool check_empty(struct check *check, struct target *target)
 {
     const struct source *source = check->source;
-    struct target *target = source_target(source, shard);
     const bool is_new =
-        source->is_paired ? shard->link.epoch == 0 && !shard->is_cut_over : source->link_count == 0;
+        source->link_count == 0 || (source->unlinked_shards & SHARD_BIT(target->shard)) != 0;
     bool is_empty = true;
     if (!source->migration->replaces && is_new && !source_target_is_empty(target, &is_empty)) {
         return false;
@@ -527,29 +525,33 @@ static bool check_primary(struct check *check, struct shard *shard)
            check_commands(check) && scan_all(&check->scan) && check_recopying(check);
 }
 
-/* Checks these primaries, and the one target that gets their keys. */
-static bool check_target(struct check *check, struct shard *shards, size_t count)
+static bool check_keys(struct check *check, uint64_t *ret_memory_size)
 {
     struct source *source = check->source;
+    struct migration *migration = source->migration;
     struct response info;
-    if (!shard_demand(shards, WORDS("INFO", "memory"), &info)) {
+    if (!shard_demand(source->shards, WORDS("INFO", "memory"), &info)) {
         return false;
     }
     const uint64_t memory = response_info_number(info.text, "used_memory");
-    if (!shard_demand(shards, WORDS("INFO", "keyspace"), &info)) {
+    if (!shard_demand(source->shards, WORDS("INFO", "keyspace"), &info)) {
         return false;
     }
-    /* The shards of a Redis Cluster have similar sizes. */
-    memory_estimate_init(&check->memory, count * key_count_in_info(info.text), count * memory);
+    /* The primaries have similar sizes. */
+    memory_estimate_init(&check->memory, source->count * key_count_in_info(info.text),
+                         source->count * memory);
     bool is_checked = true;
-    for (size_t i = 0; i < count && is_checked; i++) {
-        is_checked = check_primary(check, &shards[i]);
+    for (size_t i = 0; i < source->count && is_checked; i++) {
+        is_checked = check_primary(check, &source->shards[i]);
     }
-    if (is_checked && shards + count == source->shards + source->count) {
+    if (is_checked) {
         scan_report_types(&check->missing);
     }
-    is_checked = is_checked && check_memory(check, source_target(source, shards)) &&
-                 check_empty(check, shards);
+    for (size_t i = 0; i < migration->layout.count && is_checked; i++) {
+        struct target *target = migration_target(migration, i);
+        is_checked = check_memory(check, target) && check_empty(check, target);
+    }
+    *ret_memory_size = memory_estimate_bytes(&check->memory);
     memory_estimate_done(&check->memory);
     return is_checked;
 }
@@ -557,11 +559,10 @@ static bool check_target(struct check *check, struct shard *shards, size_t count
 static bool check_all(struct check *check)
 {
     struct source *source = check->source;
-    const size_t step = source->count / source_target_count(source);
-    for (size_t i = 0; i < source->count; i += step) {
-        if (!check_target(check, &source->shards[i], step)) {
-            return false;
-        }
+    uint64_t memory_size = 0;
+    source_warn_of_division(source);
+    if (!source_check_slots(source) || !check_keys(check, &memory_size)) {
+        return false;
     }
     if (!source_compare_settings(source) || !source_compare_users(source, true) ||
         !source_compare_definitions(source)) {
@@ -578,8 +579,8 @@ static bool check_all(struct check *check)
     }
     migrate_say("Checked %" PRIu64 " keys (%" PRIu64 " MiB): %" PRIu64
                 " cannot be migrated, %" PRIu64 " other problem%s.",
-                check->key_count, check->memory_size / MIB, check->bad_key_count,
-                check->problem_count, check->problem_count == 1 ? "" : "s");
+                check->key_count, memory_size / MIB, check->bad_key_count, check->problem_count,
+                check->problem_count == 1 ? "" : "s");
     return check->bad_key_count + check->problem_count + loss_count == 0;
 }
 

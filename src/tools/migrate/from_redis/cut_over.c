@@ -84,17 +84,19 @@ static bool await_complete_copy(struct source *source)
     const uint64_t until_us = io_clock_us(io) + source->shards[0].channel.timeout_ms * 1000ULL;
     do {
         bool is_complete = true;
+        if (source->unlinked_shards != 0) {
+            return migrate_fail("shard %d does not follow the source, so it may lack writes; run "
+                                "`kvapp migrate %s` again",
+                                __builtin_ctz(source->unlinked_shards),
+                                source->migration->url.shown);
+        }
         for (size_t i = 0; i < source->count; i++) {
             const struct source_link *link = &source->shards[i].link;
-            if (source->shards[i].is_cut_over) {
+            if (source->shards[i].awaits_link) {
+                is_complete = false;
                 continue;
             }
-            if (link->epoch == 0 && source->is_paired) {
-                return migrate_fail("shard %zu does not follow %s, so it may lack writes; run "
-                                    "`kvapp migrate %s` again",
-                                    i, source->shards[i].address, source->migration->url.shown);
-            }
-            if (link->epoch == 0 || source->link_count != source_linked_count(source)) {
+            if (link->epoch == 0 || source->foreign_count > 0) {
                 return migrate_fail("the cluster follows a source with different shards");
             }
             if (!follow_check_link(link)) {
@@ -120,14 +122,14 @@ static bool check_links(struct source *source)
                             "done, or `kvapp migrate %s` was never started",
                             source->migration->url.shown);
     }
-    if (!await_complete_copy(source)) {
+    if (!source_check_slots(source) || !await_complete_copy(source)) {
         return false;
     }
     for (size_t i = 0; i < source->count; i++) {
         struct shard *shard = &source->shards[i];
         if ((mirror_token(shard->link.position) != NULL &&
              !(mirror_is_possible(source) && missed_keys_check_types(source))) ||
-            !(shard->is_cut_over || shard_await_cluster(source, shard))) {
+            !shard_await_cluster(source, shard)) {
             return false;
         }
     }
@@ -137,7 +139,7 @@ static bool check_links(struct source *source)
 static void announce(struct source *source, const char *old_state)
 {
     struct buf addresses = {0};
-    for (size_t shard = 0; shard < source_target_count(source); shard++) {
+    for (size_t shard = 0; shard < source->migration->layout.count; shard++) {
         const struct address_list *servers = &migration_target(source->migration, shard)->servers;
         for (size_t i = 0; i < servers->count; i++) {
             buf_print(&addresses, "%s%s", addresses.size == 0 ? "" : ",", servers->at[i].address);
@@ -156,7 +158,7 @@ static bool fence(void *context)
     struct source *source = context;
     bool is_done = true;
     for (size_t i = 0; i < source->count && is_done; i++) {
-        is_done = source->shards[i].is_cut_over || fence_raise(source, &source->shards[i]);
+        is_done = fence_raise(source, &source->shards[i]);
     }
     return is_done;
 }
@@ -166,7 +168,7 @@ static bool drain(void *context)
     struct source *source = context;
     bool is_done = true;
     for (size_t i = 0; i < source->count && is_done; i++) {
-        is_done = source->shards[i].is_cut_over || shard_await_all(source, &source->shards[i]);
+        is_done = shard_await_all(source, &source->shards[i]);
     }
     const bool is_mirrored = mirror_token(source->shards[0].link.position) != NULL;
     return is_done && (!is_mirrored || missed_keys_check_rest(source)) && site_drain(source) &&
@@ -177,11 +179,12 @@ static bool prove(void *context)
 {
     struct source *source = context;
     /* A shard may have begun a new copy since it was drained. */
-    bool is_done = source_load_links(source) && await_complete_copy(source);
+    bool is_done = source_check_slots(source) && migration_check_unsplit(source->migration) &&
+                   source_load_links(source) && await_complete_copy(source);
     for (size_t i = 0; i < source->count && is_done; i++) {
-        is_done = source->shards[i].is_cut_over || fence_prove(&source->shards[i]);
+        is_done = fence_prove(&source->shards[i]);
     }
-    return is_done && (!source->is_paired || pairs_check_slots(source));
+    return is_done;
 }
 
 static bool lift(void *context)
@@ -202,14 +205,13 @@ struct hand_over source_hand_over(struct source *source)
                                   .source = source,
                                   .name = "the source",
                                   .migration = source->migration,
-                                  .covers_shards = source->is_paired,
-                                  .is_committed = source->cut_over_count > 0,
+                                  .covers_shards = source->migration->layout.count > 1,
+                                  .is_committed = source->cut_over_shards != 0,
                                   .includes_etcd = source->moves_etcd};
-    for (size_t i = 0; i < source_target_count(source); i++) {
-        struct shard *shard = &source->shards[i];
-        if (!shard->is_cut_over) {
-            hand_over.parts[hand_over.part_count++] =
-                (struct hand_over_part){source_target(source, shard), &shard->link};
+    for (size_t i = 0; i < source->migration->layout.count; i++) {
+        if (source_is_followed_by(source, i)) {
+            hand_over.parts[hand_over.part_count++] = (struct hand_over_part){
+                migration_target(source->migration, i), &source->shards[0].link};
         }
     }
     return hand_over;
@@ -228,7 +230,7 @@ static void announce_one_way(struct source *source)
     enum fence weakest = FENCE_BY_LINK;
     for (size_t i = 0; i < source->count; i++) {
         const struct shard *shard = &source->shards[i];
-        weakest = shard->fence < weakest && !shard->is_cut_over ? shard->fence : weakest;
+        weakest = shard->fence < weakest ? shard->fence : weakest;
     }
     announce(source, weakest == FENCE_BY_LINK
                          ? "The source's writes are blocked until a --roll-back --force. It gets "
@@ -549,7 +551,7 @@ bool source_cut_over(struct source *source)
     if (!source_require_whole(source)) {
         return migrate_fail("the cut-over has stopped before blocking any writes");
     }
-    if (source->cut_over_count == 0 &&
+    if (source->cut_over_shards == 0 &&
         (!source_store_baseline(source) || !source_copy_settings(source))) {
         return false;
     }

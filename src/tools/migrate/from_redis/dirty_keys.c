@@ -8,9 +8,10 @@
 
 /* ---- the set ---- */
 
-void dirty_keys_init(struct dirty_keys *keys, const struct position *position)
+void dirty_keys_init(struct dirty_keys *keys, const struct applier *applier,
+                     const struct position *position)
 {
-    *keys = (struct dirty_keys){.unknown_until = position->ahead};
+    *keys = (struct dirty_keys){.applier = applier, .unknown_until = position->ahead};
     list_init(&keys->dirty);
     list_init(&keys->ahead);
 }
@@ -52,6 +53,9 @@ static void mark(struct dirty_keys *keys, uint64_t database, struct slice name)
         if (key->is_ahead && key->copied.earliest < keys->offset) {
             make_dirty(keys, key);
         }
+        return;
+    }
+    if (!applier_wants(keys->applier, database, name)) {
         return;
     }
     key = memory_new(1, sizeof *key + name.size);
@@ -113,96 +117,40 @@ static void take_swap(struct dirty_keys *keys, struct response arguments)
 
 /* ---- commands with keys ---- */
 
-struct request_keys {
-    const struct slice *words;
-    struct key_places places;
-    uint64_t databases[2]; /* of the two ranges of `places` */
-};
-
-/* Adds the destination of MOVE, COPY, SORT and GEORADIUS, which the row does not describe. */
-static void find_destination(const struct command_row *row, size_t count, struct request_keys *keys)
-{
-    const struct slice *words = keys->words;
-    struct key_range *destination = &keys->places.ranges[1];
-    if (strcmp(row->name, "move") == 0) {
-        *destination = (struct key_range){.first = 1, .step = 1, .count = 1};
-        keys->databases[1] = database_in(words[2], keys->databases[0]);
-    } else if (strcmp(row->name, "copy") == 0) {
-        keys->places.ranges[0].count = 1;
-        *destination = (struct key_range){.first = 2, .step = 1, .count = 1};
-        for (size_t i = 4; i < count; i++) {
-            if (slice_is_word(words[i - 1], "db")) {
-                keys->databases[1] = database_in(words[i], keys->databases[0]);
-            }
-        }
-    }
-    for (size_t i = 3; (row->flags & ROW_STORES) != 0 && i < count; i++) {
-        if (slice_is_one_of(words[i - 1], "store storedist")) {
-            *destination = (struct key_range){.first = i, .step = 1, .count = 1};
-        }
-    }
-}
-
-/* Returns false if the command is unknown or malformed. The cluster then reports it. */
-static bool find_keys(struct buf *room, struct response command, uint64_t database,
-                      const struct command_row **ret_row, struct request_keys *ret_keys)
-{
-    buf_clear(room);
-    while (command.text.size > 0) {
-        const struct slice word = response_next(&command).text;
-        buf_append(room, &word, sizeof word);
-    }
-    const struct slice *words = (void *)room->data;
-    const size_t count = room->size / sizeof *words;
-    const struct command_row *row = count < 2 ? NULL
-                                    : slice_is_word(words[0], "xgroup")
-                                        ? command_row_of(words[0], words[1])
-                                        : command_row_named(words[0]);
-    if (row == NULL || !command_row_fits_arity(row, count)) {
-        return false;
-    }
-    *ret_row = row;
-    *ret_keys = (struct request_keys){
-        words, command_row_keys(row, count, words[row->key_count_at], 0), {database, database}};
-    find_destination(row, count, ret_keys);
-    return true;
-}
-
 static enum command_fate take_keys(struct dirty_keys *keys, struct response command,
                                    uint64_t database, bool is_skipped)
 {
-    const struct command_row *row;
     struct request_keys found;
-    if (!find_keys(&keys->words, command, database, &row, &found)) {
-        return COMMAND_REPEATED;
+    if (!request_keys_find(&keys->words, command, database, &found)) {
+        return COMMAND_REPEATED; /* The cluster reports it. */
     }
-    if ((row->traits & DELETES_UNNAMED) != 0) {
+    if ((found.row->traits & DELETES_UNNAMED) != 0) {
         discard_copies(keys);
         return COMMAND_REPEATED;
     }
     const size_t count = key_places_count(&found.places);
-    const size_t first_count = found.places.ranges[0].count;
-    is_skipped = is_skipped || strcmp(row->name, "sort") == 0; /* Its patterns may read any key. */
+    /* The patterns of SORT may read any key. */
+    is_skipped = is_skipped || strcmp(found.row->name, "sort") == 0;
     for (size_t i = 0; i < count && !is_skipped; i++) {
-        is_skipped = find(keys, found.databases[i >= first_count],
-                          found.words[key_places_at(&found.places, i)]) != NULL;
+        const struct slice name = request_key_at(&found, i, &database);
+        is_skipped = find(keys, database, name) != NULL;
     }
     for (size_t i = 0; i < count && is_skipped; i++) {
-        mark(keys, found.databases[i >= first_count], found.words[key_places_at(&found.places, i)]);
+        const struct slice name = request_key_at(&found, i, &database);
+        mark(keys, database, name);
     }
     return is_skipped && count > 0 ? COMMAND_SKIPPED : COMMAND_REPEATED;
 }
 
 enum command_fate dirty_keys_take(struct dirty_keys *keys, struct response command,
-                                  const struct position *end)
+                                  bool is_repeatable, const struct position *end)
 {
     struct response arguments = command;
     const struct slice name = response_next(&arguments).text;
-    const bool is_json = slice_starts_with_word(name, "json.");
     const bool is_unknown = end->offset <= keys->unknown_until;
     keys->offset = end->offset;
     forget_copies_before(keys, end->offset);
-    if (keys->root == NULL && !is_json && !is_unknown) {
+    if (keys->root == NULL && is_repeatable && !is_unknown) {
         return COMMAND_REPEATED;
     }
     /* An interrupted copy repeats the commands before it, and these two are not idempotent. */
@@ -214,7 +162,7 @@ enum command_fate dirty_keys_take(struct dirty_keys *keys, struct response comma
     } else if (slice_is_one_of(name, "flushall flushdb ft.create")) {
         discard_copies(keys); /* With SKIPINITIALSCAN, an index would miss the later writes. */
     } else {
-        return take_keys(keys, command, end->database, is_json || is_unknown);
+        return take_keys(keys, command, end->database, !is_repeatable || is_unknown);
     }
     return COMMAND_REPEATED;
 }

@@ -1,6 +1,7 @@
 /*
  * Keys that are copied from the source again, instead of repeating its commands. Sources replicate
- * JSON commands verbatim, and each JSON module executes them by its own rules.
+ * JSON commands verbatim, and each JSON module executes them by its own rules. A command with
+ * keys of several shards cannot be repeated either.
  *
  *     in step ── a JSON write ──► dirty ── DUMP ──► ahead ── the stream passes the copy ──► in step
  *
@@ -17,10 +18,12 @@
 #define TOOLS_MIGRATE_FROM_REDIS_DIRTY_KEYS_H
 
 #include "base/list.h"
+#include "tools/migrate/applier.h"
 #include "tools/migrate/from_redis/position.h"
 
 struct dirty_keys {
-    void *root; /* a search tree of the keys in both lists */
+    const struct applier *applier; /* Only the keys that it wants become dirty. */
+    void *root;                    /* a search tree of the keys in both lists */
     struct list dirty;
     struct list ahead;      /* ordered by the offsets of their copies */
     uint64_t unknown_until; /* Any key may be ahead, up to this offset. */
@@ -46,7 +49,8 @@ struct dirty_key {
 #define DIRTY_KEY_OF(node) CONTAINER_OF(node, struct dirty_key, link)
 
 /* Takes the position at which the stream continues. */
-void dirty_keys_init(struct dirty_keys *keys, const struct position *position);
+void dirty_keys_init(struct dirty_keys *keys, const struct applier *applier,
+                     const struct position *position);
 void dirty_keys_done(struct dirty_keys *keys);
 
 enum command_fate {
@@ -57,7 +61,7 @@ enum command_fate {
 
 /* Takes the stream's next command. `end` is the position after it, or after its transaction. */
 enum command_fate dirty_keys_take(struct dirty_keys *keys, struct response command,
-                                  const struct position *end);
+                                  bool is_repeatable, const struct position *end);
 
 /* Call this when a dirty key has been copied. Offsets must not decrease. */
 void dirty_keys_note_copy(struct dirty_keys *keys, struct dirty_key *key, struct copy_time time);

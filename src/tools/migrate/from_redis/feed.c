@@ -181,10 +181,18 @@ static bool read_line(struct feed *feed, struct slice *ret_line)
  * expiries. The capabilities after psync2 are for a kvapp source; Redis ignores them. */
 static bool introduce(struct feed *feed)
 {
-    enum { FIXED_WORDS = 9 };
-    const char *words[FIXED_WORDS + 2 * VALUE_TYPES + 1] = {
-        "REPLCONF",          "capa", "eof", "capa", "psync2", "capa", INDEX_RECORD_NAME, "capa",
-        NEEDS_ALL_CAPABILITY};
+    enum { FIXED_WORDS = 11 };
+    const char *words[FIXED_WORDS + 2 * VALUE_TYPES + 1] = {"REPLCONF",
+                                                            "capa",
+                                                            "eof",
+                                                            "capa",
+                                                            "psync2",
+                                                            "capa",
+                                                            INDEX_RECORD_NAME,
+                                                            "capa",
+                                                            NEEDS_ALL_CAPABILITY,
+                                                            "capa",
+                                                            LINK_SPLIT_NAME};
     for (size_t type = 0, count = FIXED_WORDS; type < VALUE_TYPES; type++) {
         if (value_kinds[type]->module != NULL) {
             words[count++] = "capa";

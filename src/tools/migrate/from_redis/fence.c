@@ -150,7 +150,7 @@ static bool put_links(const struct source *source, struct shard *shard)
     shard->fence = FENCE_BY_LINK;
     return shard_demand(shard, WORDS("KV.FOLLOW", "START", FENCING_LINK, "REDIS", FENCE_SOURCE),
                         &reply) &&
-           (!source->moves_etcd ||
+           (!source->moves_etcd || shard != source->shards ||
             shard_demand(shard, WORDS("KV.FOLLOW", "START", ETCD_LINK, "ETCD", FENCE_SOURCE),
                          &reply)) &&
            fence_find_keyspaces(shard, &(unsigned){0});

@@ -41,6 +41,15 @@ static void report(struct follower *follower, uint64_t committed)
     follower->reported_offset = committed;
 }
 
+static void take_servers(struct follower *follower)
+{
+    struct current_servers *current = follower->current;
+    (void)pthread_mutex_lock(&current->lock);
+    follower->servers = current->servers;
+    atomic_store(&current->has_changed, false);
+    (void)pthread_mutex_unlock(&current->lock);
+}
+
 bool follower_poll(struct follower *follower)
 {
     struct applier *applier = &follower->base.applier;
@@ -54,8 +63,12 @@ bool follower_poll(struct follower *follower)
         return false;
     }
     /* The old primary may hang, and keep its connection open. */
-    if (follower->primary != NULL && atomic_load(&follower->primary->has_changed)) {
-        (void)channel_fail(&feed->channel, "it is no longer the primary");
+    if (atomic_load(&follower->current->has_changed)) {
+        take_servers(follower);
+        if (follower->source->is_cluster &&
+            address_list_find_address(&follower->servers, follower->address) == NULL) {
+            (void)channel_fail(&feed->channel, "it is no longer the primary");
+        }
     }
     const uint64_t committed = position_parse(applier->committed).offset;
     applier->lag = applier_is_in(applier, LINK_PHASE_COPYING)
@@ -90,16 +103,39 @@ void follower_continue_at(struct follower *follower, struct position position)
     follower->submitted = position;
     follower->input.scanned = 0;
     dirty_keys_done(&follower->keys);
-    dirty_keys_init(&follower->keys, &position);
+    dirty_keys_init(&follower->keys, &follower->base.applier, &position);
+}
+
+uint64_t follower_highest_offset(const struct follower *follower)
+{
+    uint64_t highest = 0;
+    for (unsigned shard = 0; shard < SHARDS_MAX; shard++) {
+        if ((follower->base.applier.skipped & SHARD_BIT(shard)) != 0) {
+            highest = larger(highest, follower->offsets[shard]);
+        }
+    }
+    return highest;
+}
+
+/* Makes the shards that are ahead skip what they have. */
+static void find_offsets(struct follower *follower)
+{
+    struct applier *applier = &follower->base.applier;
+    for (struct lane *lane = applier->lanes;
+         follower->position.id[0] != '\0' && lane < applier_lanes_end(applier); lane++) {
+        const uint64_t offset = position_parse(lane->committed).offset;
+        if (offset > larger(follower->position.offset, follower_highest_offset(follower))) {
+            memcpy(applier->changed, lane->committed, sizeof applier->changed);
+        }
+        follower->offsets[lane->target->shard] = offset;
+        applier->skipped |= offset > follower->position.offset ? SHARD_BIT(lane->target->shard) : 0;
+    }
 }
 
 bool follower_demand_sync(struct follower *follower, const char *reason)
 {
-    if (follower->base.group != NULL) {
-        migrate_say("%s: %s, so all shards are copied again", follower->base.name, reason);
-        return applier_end(&follower->base.applier, LINK_NEEDS_COPY);
-    }
     migrate_say("%s: %s, so it is copied again", follower->base.name, reason);
+    follower->wants_sync = true;
     follower->feed.received = (struct position){0};
     return channel_fail(&follower->feed.channel, "a full sync is needed");
 }
@@ -111,12 +147,13 @@ static struct follower *follower_of(struct link_follower *base)
     return CONTAINER_OF(base, struct follower, base);
 }
 
-/* All servers of a kvapp cluster have the same stream. */
+/* All servers of a kvapp shard have the same stream. */
 static void choose_next_server(struct follower *follower)
 {
-    const struct address_list *servers = &follower->migration->url.servers;
-    const struct listed_member *last = address_list_find_address(servers, follower->base.name);
-    follower->base.name = servers->at[(size_t)(last - servers->at + 1) % servers->count].address;
+    take_servers(follower);
+    memcpy(follower->address,
+           follower->servers.at[follower->next_server++ % follower->servers.count].address,
+           sizeof follower->address);
 }
 
 /* A cut-over compares the committed id with the source's, so a new id is committed immediately. */
@@ -147,35 +184,38 @@ static bool check_no_cycle(struct follower *follower)
                                  "REPLICAOF NO ONE, and run this command again");
 }
 
-static bool check_no_shards(struct feed *feed)
+static bool check_server(struct feed *feed)
 {
-    struct follower *follower = CONTAINER_OF(feed, struct follower, feed);
-    return sharded_source_check(&follower->base.applier, &feed->channel);
+    return follower_check_server(CONTAINER_OF(feed, struct follower, feed), &feed->channel, false);
+}
+
+/* The source has frozen its state, so a split that it does not report now will be in the stream. */
+static bool check_no_split(struct follower *follower)
+{
+    if (!follower->source->is_kvapp || (follower_reach_dumps(follower) &&
+                                        follower_check_server(follower, &follower->dumps, true))) {
+        return true;
+    }
+    follower->feed.received = (struct position){0};
+    return channel_fail(&follower->feed.channel, "%s", follower->dumps.error);
 }
 
 static enum source_offer connect_source(struct link_follower *base)
 {
     struct follower *follower = follower_of(base);
     struct feed *feed = &follower->feed;
-    if (follower->source->is_kvapp && follower->has_connected) {
-        choose_next_server(follower);
-    }
-    if (follower->primary != NULL) {
-        current_primary_take(follower->primary, follower->address);
-        base->name = follower->address;
-    }
-    follower->has_connected = true;
+    choose_next_server(follower);
     channel_close(&follower->dumps); /* The address may lead to another server now. */
     /* A restarted kvapp server may lack a part of the stream that the others still have. */
-    feed->declines_copy = follower->source->is_kvapp &&
-                          follower->declined_count + 1 < follower->migration->url.servers.count;
+    feed->declines_copy =
+        follower->source->is_kvapp && follower->declined_count + 1 < follower->servers.count;
     switch (feed_connect(feed, base->name)) {
     case FEED_CONTINUES:
         follower->declined_count = 0;
         return resume(follower);
     case FEED_COPIES:
         follower->declined_count = 0;
-        return check_no_cycle(follower) ? OFFER_COPY : OFFER_NOTHING;
+        return check_no_cycle(follower) && check_no_split(follower) ? OFFER_COPY : OFFER_NOTHING;
     case FEED_COPY_LOST:
         return OFFER_LOST_COPY;
     case FEED_DECLINED:
@@ -194,7 +234,7 @@ static enum source_offer connect_source(struct link_follower *base)
 
 static struct history_source source_of_history(const struct follower *follower)
 {
-    return (struct history_source){follower->migration, follower->source->is_kvapp,
+    return (struct history_source){follower->migration, follower->source, follower_number(follower),
                                    follower->feed.received.id};
 }
 
@@ -214,10 +254,12 @@ static bool copy(struct link_follower *base, char ret_position[LINK_TEXT_SIZE])
     struct follower *follower = follower_of(base);
     const struct position old = position_parse(base->applier.committed);
     migrate_say("%s: starting a full sync%s", base->name,
-                old.id[0] == '\0' || base->group != NULL
+                old.id[0] == '\0' || follower->wants_sync ||
+                        strcmp(base->applier.committed, POSITION_WITHOUT_STREAM) == 0
                     ? ""
                     : ", because the source cannot resume. If it has not restarted, increase its "
                       "repl-backlog-size.");
+    follower->wants_sync = false;
     follower->has_caught_up = false;
     follower->position = follower->feed.start;
     buf_clear(&follower->input.bytes);
@@ -274,16 +316,20 @@ static const char *problem(struct link_follower *base)
     return follower_of(base)->feed.channel.error;
 }
 
-static const struct follow_steps steps = {connect_source, check_history, copy, follow_stream,
-                                          problem};
+static const struct follow_steps steps = {connect_source, check_history, copy,
+                                          follow_stream,  problem,       follower_sweep};
 
 enum link_end follower_run(struct follower *follower, struct migration *migration,
                            const atomic_bool *stops)
 {
     char error[512];
-    const struct link_group *group = follower->base.group;
+    const struct shard *shard = follower->shard;
+    const struct listed_member *first = address_list_find_address(&shard->servers, shard->address);
+    follower->next_server = first == NULL ? 0 : (size_t)(first - shard->servers.at);
+    memcpy(follower->address, shard->address, sizeof follower->address);
     follower->base.steps = &steps;
-    follower->base.name = follower->shard->address;
+    follower->base.name = follower->address;
+    follower->base.is_secondary = follower_number(follower) > 0;
     follower->base.nothing_copied = POSITION_NOTHING_COPIED;
     follower->migration = migration;
     follower_continue_at(follower, position_parse(follower->shard->link.position));
@@ -293,22 +339,23 @@ enum link_end follower_run(struct follower *follower, struct migration *migratio
         .channel = source_channel(migration, follower->source->is_kvapp ? KVAPP_TIMEOUT_MS
                                                                         : SOURCE_TIMEOUT_MS),
         .psync = options_string(migration->options, OPTION_PSYNC_COMMAND),
-        .checks_source = follower->source->is_kvapp ? check_no_shards : NULL,
+        .checks_source = follower->source->is_kvapp ? check_server : NULL,
         .received = follower->position,
     };
     follower->feed.channel.on_wait = on_wait;
     follower->dumps = source_channel(migration, SOURCE_TIMEOUT_MS);
     follower->dumps.on_wait = on_dumps_wait;
-    if (group != NULL && group->copies) {
-        follower->feed.received.id[0] = '\0';
-    }
     if (!spool_open(&follower->feed.spool, error, sizeof error)) {
         (void)migrate_fail("%s", error);
         return LINK_FAILED;
     }
-    (void)target_connect(&migration->target); /* If this fails, the applier keeps trying. */
+    for (size_t i = 0; i < migration->layout.count; i++) {
+        (void)target_connect(migration_target(migration, i)); /* The applier keeps trying. */
+    }
     feed_init(&follower->feed);
-    applier_init(&follower->base.applier, &migration->target, &follower->shard->link);
+    applier_init_shards(&follower->base.applier, migration, &shard->link, shard->parts);
+    find_offsets(follower);
+    follower_compare_slots(follower);
     follower->base.applier.stops = stops;
     follower->writer = loss_writer_of(migration, &follower->base.applier);
     (void)follow_run(&follower->base);
@@ -318,5 +365,6 @@ enum link_end follower_run(struct follower *follower, struct migration *migratio
     dirty_keys_done(&follower->keys);
     losses_done(&follower->writer.losses);
     buf_done(&follower->input.bytes);
+    buf_done(&follower->words);
     return follower->base.applier.end;
 }

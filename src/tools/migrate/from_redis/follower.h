@@ -5,7 +5,11 @@
  *       ▲                                                        │
  *       └────────────── ACK of the committed offset ◄────────────┘
  *
- * Unless the source is kvapp, recopy.c copies the keys of JSON commands over a second connection.
+ * recopy.c copies the keys of commands that cannot be repeated, over a second connection.
+ *
+ * After a restart, the cluster's shards may have different positions. The stream resumes at the
+ * lowest one, and a transaction ends at each of the others. So a shard either skips a transaction,
+ * or needs all of it.
  */
 #ifndef TOOLS_MIGRATE_FROM_REDIS_FOLLOWER_H
 #define TOOLS_MIGRATE_FROM_REDIS_FOLLOWER_H
@@ -24,66 +28,51 @@ struct stream_input {
     size_t scanned; /* the size of the complete commands of an incomplete MULTI */
 };
 
-/* The address of a Redis Cluster's primary, which one thread updates after a failover for the
- * thread of its follower. */
-struct current_primary {
+/* The servers that have a primary's stream. One thread updates them, after a failover or a change
+ * of members, for the thread of the follower. */
+struct current_servers {
     pthread_mutex_t lock;
-    char address[ADDRESS_SIZE_MAX];
-    atomic_bool has_changed; /* since the last current_primary_take */
+    struct address_list servers;
+    atomic_bool has_changed; /* since the follower has last taken them */
 };
-
-static inline void current_primary_set(struct current_primary *primary,
-                                       const char address[ADDRESS_SIZE_MAX])
-{
-    (void)pthread_mutex_lock(&primary->lock);
-    if (strcmp(primary->address, address) != 0) {
-        memcpy(primary->address, address, ADDRESS_SIZE_MAX);
-        atomic_store(&primary->has_changed, true);
-    }
-    (void)pthread_mutex_unlock(&primary->lock);
-}
-
-static inline void current_primary_take(struct current_primary *primary,
-                                        char ret_address[ADDRESS_SIZE_MAX])
-{
-    (void)pthread_mutex_lock(&primary->lock);
-    memcpy(ret_address, primary->address, ADDRESS_SIZE_MAX);
-    atomic_store(&primary->has_changed, false);
-    (void)pthread_mutex_unlock(&primary->lock);
-}
 
 struct follower {
     struct link_follower base; /* Its name is the address of the server in use. */
     const struct shard *shard;
     const struct source *source; /* Other threads share it. */
-    const struct migration *migration;
-    struct current_primary *primary; /* NULL unless the cluster has shards */
-    char address[ADDRESS_SIZE_MAX];  /* taken from `primary` */
-    bool has_connected;
+    struct migration *migration;
+    struct current_servers *current;
+    struct address_list servers; /* taken from `current` */
+    char address[ADDRESS_SIZE_MAX];
+    size_t next_server;
+    unsigned swept;        /* the cluster's shards in which the link has only some of the keys */
+    bool is_clear;         /* The cluster has none of its keys. */
     size_t declined_count; /* full syncs that were declined since the last connection */
     struct feed feed;
-    struct position position;  /* of the commands given to the applier */
-    struct position submitted; /* of the last transaction; `input` begins there */
+    struct position position;     /* of the commands given to the applier */
+    struct position submitted;    /* of the last transaction; `input` begins there */
+    uint64_t offsets[SHARDS_MAX]; /* of the shards that the applier skips */
     struct stream_input input;
     struct dirty_keys keys;
+    struct buf words; /* for request_keys_find */
     struct loss_writer writer;
     struct channel dumps;
     uint64_t large_copied; /* bytes of the large keys that were copied since the last pause */
     uint64_t copy_count;   /* transactions of full syncs and split copies, for their positions */
+    bool wants_sync;       /* The source could have resumed. */
     bool has_caught_up;
     bool is_quiet;
     uint64_t reported_us;
     uint64_t reported_offset;
 };
 
-/* All primaries have the same indexes, and so do all shards. */
-static inline bool follower_copies_indexes(const struct follower *follower)
+static inline unsigned follower_number(const struct follower *follower)
 {
-    return follow_is_first(&follower->base) && follower->base.applier.target->shard == 0;
+    return (unsigned)(follower->shard - follower->source->shards);
 }
 
-/* Follows the shard's link until it ends. The caller sets `shard`, `source`, and the group and
- * `may_replace` of the base. */
+/* Follows the shard's link until it ends. The caller sets `shard`, `source`, `current`, `is_clear`
+ * and the base's `may_replace`. */
 enum link_end follower_run(struct follower *follower, struct migration *migration,
                            const atomic_bool *stops);
 
@@ -96,6 +85,9 @@ bool follower_load_file(struct follower *follower);
 
 /* Makes the stream continue at this position, with which `input` begins. */
 void follower_continue_at(struct follower *follower, struct position position);
+
+/* Returns the highest offset of any of the cluster's shards that the stream has not reached. */
+uint64_t follower_highest_offset(const struct follower *follower);
 
 /* Ends the connection, so that the next one begins with a full sync. Returns false. */
 bool follower_demand_sync(struct follower *follower, const char *reason);
@@ -114,12 +106,36 @@ bool follower_reach_dumps(struct follower *follower);
  * a failover, the new primary may lack some. */
 bool follower_shares_history(struct follower *follower);
 
+/* ---- link_slots.c ---- */
+
+/* Sets `swept`, and the applier's `flushed`. */
+void follower_compare_slots(struct follower *follower);
+
+/* The step `sweep` of follow.h. */
+bool follower_sweep(struct link_follower *base);
+
+/* Takes the argument of a PING of the stream. Returns whether that announces a shard which has no
+ * link yet. */
+bool follower_finds_split(const struct follower *follower, struct slice text, unsigned *ret_child,
+                          char ret_position[LINK_TEXT_SIZE]);
+
+/* Creates the link of a new shard of the source, and ends this one. Returns false. */
+bool follower_branch(struct follower *follower, unsigned child, const char *position);
+
+/* Checks that a kvapp server belongs to the link's shard. Before a full sync, which lacks the keys
+ * that splits have moved, also gives those shards their links. */
+bool follower_check_server(struct follower *follower, struct channel *server, bool copies);
+
+/* Adds a loss, and returns true, if this is a local key that no link copies. */
+bool follower_loses_key(struct follower *follower, uint64_t database, struct slice key);
+
 /* ---- history.c ---- */
 
 /* The server that a follower is connected to. Its address is the follower's name. */
 struct history_source {
-    const struct migration *migration; /* of the follower's thread */
-    bool is_kvapp;
+    struct migration *migration; /* of the follower's thread */
+    const struct source *whole;
+    unsigned number;       /* of the primary */
     const char *stream_id; /* of the follower's replication stream; NULL with --scan */
 };
 

@@ -22,6 +22,7 @@ struct copy {
     struct buf chunk;
     struct buf indexes; /* a list, which is applied after the keys */
     unsigned database;
+    bool is_key_lost;
     bool has_definitions;  /* RediSearch's were read. */
     bool has_unknown_data; /* of a module, so it may define indexes */
     bool is_cut_off;       /* The file ends early, but is not damaged. */
@@ -65,6 +66,9 @@ static bool on_part(struct load_arguments *load)
     struct copy *copy = CONTAINER_OF(load, struct copy, load);
     struct applier *applier = &copy->follower->base.applier;
     struct reader arguments = reader_of(buf_slice(&load->arguments));
+    if (copy->is_key_lost) {
+        return true;
+    }
     struct buf *out = applier_add_in(applier, copy->database);
     request_begin(out, 1 + reader_count_sized(arguments));
     request_add(out, slice_of_string("KV.LOAD"));
@@ -123,6 +127,7 @@ static bool on_key(struct rdb_visitor *visitor, struct rdb_input *input, const s
     char expiry[INTEGER_TEXT_SIZE_MAX];
     const char *begin = number_write_before(expiry + sizeof expiry, (int64_t)key->expires_ms);
     copy->database = key->database;
+    copy->is_key_lost = follower_loses_key(copy->follower, key->database, key->name);
     copy->load.kind = key->kind;
     copy->load.words = (struct load_words){
         .key = key->name,
@@ -143,7 +148,7 @@ static bool on_key(struct rdb_visitor *visitor, struct rdb_input *input, const s
 static bool on_function(struct rdb_visitor *visitor, struct slice text)
 {
     struct follower *follower = CONTAINER_OF(visitor, struct copy, visitor)->follower;
-    if (!follow_is_first(&follower->base)) {
+    if (follower->base.is_secondary) {
         return true;
     }
     request_put_key(applier_add(&follower->base.applier), WORDS("FUNCTION", "LOAD"), text);
@@ -153,7 +158,7 @@ static bool on_function(struct rdb_visitor *visitor, struct slice text)
 /* Returns the list for the losses of indexes, or NULL if another follower copies them. */
 static struct losses *index_losses(const struct copy *copy)
 {
-    return follower_copies_indexes(copy->follower) ? &copy->follower->writer.losses : NULL;
+    return copy->follower->base.is_secondary ? NULL : &copy->follower->writer.losses;
 }
 
 static void on_search_data(struct rdb_visitor *visitor, unsigned version, struct slice fields)
@@ -176,6 +181,28 @@ static void ask_for_indexes(struct copy *copy)
     buf_done(&listed.list);
 }
 
+/* Shards keep their indexes through a flush, and so does a sweep. A standby site must not. */
+static void drop_old_indexes(struct follower *follower)
+{
+    struct applier *applier = &follower->base.applier;
+    struct server_indexes old = {0};
+    struct buf removals = {0};
+    if (applier_drain(applier) && channel_list_indexes(&applier->target->channel, true, &old)) {
+        index_copy_list_changes(buf_slice(&old.list), slice_of(NULL, 0), &removals);
+    }
+    struct slice rest = buf_slice(&removals);
+    for (struct index_command command; index_list_next(&rest, &command);) {
+        if (slice_is_word(command.verb, "ft._dropindexifx")) {
+            (void)index_copy_add(&follower->writer, command);
+        }
+        if (applier_is_full(applier) && !submit(follower)) {
+            break;
+        }
+    }
+    buf_done(&old.list);
+    buf_done(&removals);
+}
+
 static bool add_indexes(struct copy *copy)
 {
     struct follower *follower = copy->follower;
@@ -183,6 +210,9 @@ static bool add_indexes(struct copy *copy)
         copy->has_unknown_data && !copy->has_definitions && !follower->source->is_kvapp;
     if (asks) {
         ask_for_indexes(copy);
+    }
+    if (follower->source->is_kvapp && index_copy_finds_old(&follower->base.applier)) {
+        drop_old_indexes(follower);
     }
     struct slice list = buf_slice(&copy->indexes);
     for (struct index_command command; index_list_next(&list, &command);) {
@@ -249,8 +279,7 @@ bool follower_load_file(struct follower *follower)
         .document_sink = {on_document},
     };
     loss_writer_reset(&follower->writer);
-    const bool is_loaded =
-        load(&copy) && (!follower_copies_indexes(follower) || add_indexes(&copy));
+    const bool is_loaded = load(&copy) && (follower->base.is_secondary || add_indexes(&copy));
     buf_done(&copy.indexes);
     load_arguments_done(&copy.load);
     buf_done(&copy.chunk);

@@ -8,7 +8,8 @@
  *     none, as after a restart from an append-only file             compare all keys
  *
  * The comparison cannot tell a lost write from a later one, so any of the cluster's keys that the
- * source lacks or has changed stops the migration. The link has a record of the source's identity.
+ * source lacks or has changed stops the migration. The link's LINK_RECORD_ORIGIN is
+ * "IDENTITY REPLID OFFSET 0".
  */
 #include "tools/migrate/from_redis/follower.h"
 
@@ -19,8 +20,6 @@
 #include "tools/migrate/from_redis/scan.h"
 
 #include <stdlib.h>
-
-#define RECORD_ORIGIN "origin" /* "IDENTITY REPLID OFFSET 0" */
 
 enum { SOURCE_TIMEOUT_MS = 60 * 1000, REPORTED_MAX = 10 };
 
@@ -73,7 +72,7 @@ static bool read_origin(struct inquiry *inquiry)
     struct channel *server = &inquiry->server;
     struct response info;
     *server = source_channel(inquiry->source.migration, SOURCE_TIMEOUT_MS);
-    if (!channel_open(server, inquiry->follower->name) ||
+    if (!source_connect(server, inquiry->follower->name, inquiry->source.whole->is_kvapp) ||
         !channel_demand(server, WORDS("INFO"), &info)) {
         return false;
     }
@@ -88,7 +87,7 @@ static bool read_origin(struct inquiry *inquiry)
         return channel_fail(server, "its replication id has changed");
     }
     origin->is_primary = slice_is_word(info_field(info.text, "role"), "master");
-    if (inquiry->source.is_kvapp) {
+    if (inquiry->source.whole->is_kvapp) {
         return read_history_id(server, origin->identity);
     }
     text_copy(origin->identity, RUN_ID_SIZE, info_field(info.text, "run_id"));
@@ -105,7 +104,7 @@ static bool store_origin(struct inquiry *inquiry)
     (void)snprintf(text, sizeof text, "%s %s", inquiry->origin.identity, stream);
     return applier_drain(applier) &&
            target_call(applier->target,
-                       WORDS("KV.FOLLOW", "RECORD", applier->link->name, RECORD_ORIGIN, text),
+                       WORDS("KV.FOLLOW", "RECORD", applier->link->name, LINK_RECORD_ORIGIN, text),
                        &reply);
 }
 
@@ -113,7 +112,7 @@ static bool load_origin(struct applier *applier, struct origin *ret_origin)
 {
     char text[LINK_TEXT_SIZE];
     if (!applier_drain(applier) ||
-        !target_read_record(applier->target, applier->link->name, RECORD_ORIGIN, text)) {
+        !target_read_record(applier->target, applier->link->name, LINK_RECORD_ORIGIN, text)) {
         return false;
     }
     struct slice rest = slice_of_string(text);
@@ -161,7 +160,9 @@ static bool compare_page(struct scan *scan, struct response keys)
     for (size_t i = 0; is_read && keys.text.size > 0; i++) {
         const struct slice key = response_next(&keys).text;
         const bool is_skipped =
-            copies[i].kind == KEY_ABSENT || originals[i].kind == KEY_OF_OTHER_SHARD;
+            copies[i].kind == KEY_ABSENT || originals[i].kind == KEY_OF_OTHER_SHARD ||
+            layout_owner(&inquiry->source.whole->layout, strtoull(scan->database, NULL, 10), key) !=
+                inquiry->source.number;
         const bool is_equal =
             copies[i].kind == KEY_PRESENT && key_states_equal(&originals[i], &copies[i]);
         if (!is_skipped && !is_equal && inquiry->different_count++ < REPORTED_MAX) {
@@ -178,27 +179,35 @@ static bool compare_page(struct scan *scan, struct response keys)
 }
 
 /* Scans on a connection of its own, because the applier changes the database of its connection. */
-static bool compare_keys(struct inquiry *inquiry)
+static bool scan_shard(struct inquiry *inquiry, const struct channel *target)
 {
-    struct link_follower *follower = inquiry->follower;
-    const struct channel *target = &follower->applier.target->channel;
     struct channel cluster = {.io = target->io,
                               .tls = target->tls,
                               .user = target->user,
                               .password = target->password,
                               .timeout_ms = target->timeout_ms};
     struct response reply;
-    migrate_say("%s may have restarted, so its keys are compared with the cluster's",
-                follower->name);
     inquiry->scan = (struct scan){.channel = &cluster, .on_page = compare_page, .is_kvapp = true};
-    const bool is_open = (channel_open(&cluster, target->address) &&
+    const bool is_open = (source_connect(&cluster, target->address, true) &&
                           channel_demand(&cluster, WORDS("KV.FOLLOWING"), &reply)) ||
                          migrate_fail("%s", cluster.error);
     const bool is_compared = is_open && scan_all(&inquiry->scan);
     const bool is_refused = cluster.is_refused;
     channel_close(&cluster);
-    if (!is_compared) {
-        return is_refused && follow_refuse_rewind(follower, "the keys cannot be compared");
+    return is_compared ||
+           (is_refused && follow_refuse_rewind(inquiry->follower, "the keys cannot be compared"));
+}
+
+static bool compare_keys(struct inquiry *inquiry)
+{
+    struct link_follower *follower = inquiry->follower;
+    const struct applier *applier = &follower->applier;
+    migrate_say("%s may have restarted, so its keys are compared with the cluster's",
+                follower->name);
+    for (const struct lane *lane = applier->lanes; lane < applier_lanes_end(applier); lane++) {
+        if (!lane->is_removed && !scan_shard(inquiry, &lane->target->channel)) {
+            return false;
+        }
     }
     return inquiry->different_count == 0 ||
            follow_refuse_rewind(follower,
@@ -213,7 +222,7 @@ static bool has_same_identity(const struct inquiry *inquiry, const struct origin
 {
     const struct origin *origin = &inquiry->origin;
     return known->identity[0] != '\0' && strcmp(known->identity, origin->identity) == 0 &&
-           (inquiry->source.is_kvapp || strcmp(known->stream.id, origin->stream.id) == 0 ||
+           (inquiry->source.whole->is_kvapp || strcmp(known->stream.id, origin->stream.id) == 0 ||
             (origin->is_primary && origin->previous.id[0] == '\0'));
 }
 
@@ -236,7 +245,11 @@ static bool decide(struct inquiry *inquiry, const struct origin *known, bool is_
                                     ", but the cluster up to %" PRIu64,
                                     shared->offset, needed);
     }
-    const bool is_current = is_partial || strstr(applier->committed, known->stream.id) != NULL;
+    /* A link that has just branched has its parent's record, and no write of its own stream. */
+    const bool is_current =
+        is_partial ||
+        (inquiry->source.whole->is_kvapp && copied.id[0] != '\0' && copied.offset == 0) ||
+        strstr(applier->committed, known->stream.id) != NULL;
     if (is_current && has_same_identity(inquiry, known)) {
         return true;
     }

@@ -87,7 +87,7 @@ bool index_copy_add(struct loss_writer *writer, struct index_command command)
     if (slice_is_word(verb, "ft.dropindex")) { /* The cluster may have refused the index. */
         verb = slice_of_string("FT._DROPINDEXIFX");
     }
-    if (has_shards && slice_is_word(verb, "ft.create")) { /* A shard's FLUSHALL keeps indexes. */
+    if (index_copy_finds_old(applier) && slice_is_word(verb, "ft.create")) {
         request_put_key(applier_add_in(applier, 0), WORDS("FT._DROPINDEXIFX"), command.name);
     }
     struct buf *out = applier_add_in(applier, 0);

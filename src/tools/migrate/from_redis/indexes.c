@@ -176,13 +176,13 @@ static void add_differences(const struct source *source, const struct both_sides
 static void add_obstacles(const struct source *source, const struct both_sides *sides,
                           struct losses *losses)
 {
+    const bool has_shards = source->migration->target.shard_count > 0;
     struct slice rest = buf_slice(&sides->source.list);
     for (struct index_command command, own; index_list_next(&rest, &command);) {
-        const bool exists = source->is_paired &&
+        const bool exists = has_shards &&
                             index_list_find(buf_slice(&sides->cluster.list), &command, &own) &&
                             agree(source, &command, &own);
-        if (!exists &&
-            index_copy_check(&command, source->migration->level, source->is_paired, losses) &&
+        if (!exists && index_copy_check(&command, source->migration->level, has_shards, losses) &&
             source->uses_scan) {
             index_copy_add_doubt(&command, losses);
         }

@@ -33,6 +33,12 @@ void source_restore_indexes(struct source *source);
 /* Adds a command to the applier's transaction, or else a loss. Returns whether it was added. */
 bool index_copy_add(struct loss_writer *writer, struct index_command command);
 
+/* Whether the cluster's indexes outlast the start of a full sync. */
+static inline bool index_copy_finds_old(const struct applier *applier)
+{
+    return applier->target->shard_count > 0 || applier->flushed == 0;
+}
+
 /* Whether a cluster with this feature level can take the command. If not, adds a loss. */
 bool index_copy_check(const struct index_command *command, uint64_t level, bool has_shards,
                       struct losses *losses);

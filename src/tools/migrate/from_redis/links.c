@@ -1,9 +1,7 @@
-/* Starts or resumes a migration: creates the links, and runs one follower per primary, each in its
- * own thread. If one shard of a Redis Cluster fails over or needs a full sync, all start again,
- * unless the cluster has shards, too (pairs.c). */
+/* Starts or resumes a migration: creates a link for each primary in each of the cluster's shards,
+ * and follows them. After a split of either side, all links start again. */
 #include "tools/migrate/from_redis/follower.h"
 
-#include "base/memory.h"
 #include "tools/migrate/from_redis/mirror.h"
 #include "tools/migrate/from_redis/position.h"
 #include "tools/migrate/from_redis/user_records.h"
@@ -48,50 +46,40 @@ static bool check_history(struct source *source, struct shard *shard)
 
 static bool check_resumable(struct source *source)
 {
+    if (source->foreign_count > 0) {
+        return migrate_fail(
+            "the cluster follows a source with different shards; start again with --replace");
+    }
     for (size_t i = 0; i < source->count; i++) {
-        const struct source_link *link = &source->shards[i].link;
-        if (link->epoch == 0 || source->link_count != source->count) {
-            return migrate_fail(
-                "the cluster follows a source with different shards; start again with --replace");
-        }
-        if (!follow_check_link(link) || !check_history(source, &source->shards[i])) {
+        struct shard *shard = &source->shards[i];
+        if (shard->link.epoch != 0 &&
+            (!follow_check_link(&shard->link) || !check_history(source, shard))) {
             return false;
         }
     }
     return true;
 }
 
-/* An interrupted start or cut-over leaves some shards without a link. */
-static bool check_pairs(struct source *source)
+/* An interrupted start leaves some shards without a link. */
+static bool may_start(struct source *source)
 {
-    for (size_t i = 0; i < source->count; i++) {
-        struct shard *shard = &source->shards[i];
-        if (shard->link.epoch != 0
-                ? !follow_check_link(&shard->link) || !check_history(source, shard)
-                : !shard->is_cut_over && !check_empty(source_target(source, shard))) {
+    struct migration *migration = source->migration;
+    if ((source->uses_scan && !mirror_is_possible(source)) || !source_check_no_cycle(source) ||
+        !source_check_slots(source) || (!migration->replaces && !check_resumable(source))) {
+        return false;
+    }
+    for (size_t i = 0; i < migration->layout.count && !migration->replaces; i++) {
+        if ((source->link_count == 0 || (source->unlinked_shards & SHARD_BIT(i)) != 0) &&
+            !check_empty(migration_target(migration, i))) {
             return false;
         }
     }
-    return source_linked_count(source) == source->link_count ||
-           migrate_fail("the cluster follows another source; start again with --replace");
-}
-
-static bool may_start(struct source *source)
-{
-    if ((source->uses_scan && !mirror_is_possible(source)) || !source_check_no_cycle(source)) {
-        return false;
-    }
-    return source->migration->replaces ||
-           (source->is_paired         ? check_pairs(source)
-            : source->link_count == 0 ? check_empty(&source->migration->target)
-                                      : check_resumable(source));
+    return true;
 }
 
 /* ---- links ---- */
 
-/* Keeps only the links of these primaries. */
-static bool stop_other_links(const struct migration *migration, struct target *target,
-                             const struct shard *shards, size_t shard_count)
+static bool stop_foreign_links(const struct source *source, struct target *target)
 {
     struct source_link *links;
     size_t count;
@@ -101,170 +89,148 @@ static bool stop_other_links(const struct migration *migration, struct target *t
     bool is_stopped = true;
     for (size_t i = 0; i < count && is_stopped; i++) {
         bool is_used = false;
-        for (size_t j = 0; j < shard_count; j++) {
-            is_used = is_used || strcmp(shards[j].link.name, links[i].name) == 0;
+        for (size_t j = 0; j < source->count; j++) {
+            is_used = is_used || strcmp(source->shards[j].link.name, links[i].name) == 0;
         }
-        is_stopped = is_used || (loss_list_accept(migration, target, links[i].name, true) &&
+        is_stopped = is_used || (loss_list_accept(source->migration, target, links[i].name, true) &&
                                  target_stop(target, links[i].name));
     }
     free(links);
     return is_stopped;
 }
 
-static bool start_links(struct source *source, bool resets)
+static bool start_part(struct source *source, struct shard *shard, struct target *target)
 {
-    struct migration *migration = source->migration;
-    for (size_t i = 0; i < source->count; i++) {
-        if (!migration_start_link(migration, &migration->target, &source->shards[i].link, resets)) {
-            return migrate_fail_at_target(migration);
-        }
+    const struct migration *migration = source->migration;
+    struct source_link link = shard->link;
+    const bool is_started =
+        source->has_started
+            ? target_start(target, &link, LINK_EXISTS)
+            : migration_start_link(migration, target, &link, migration->replaces) &&
+                  (migration->level < SPLITS_LEVEL ||
+                   target_record(target, link.name, LINK_RECORD_SPLITS, "1")) &&
+                  (!source->is_cluster || target_record(target, link.name, LINK_RECORD_SLOTS,
+                                                        source_digest_slots(source).text));
+    if (is_started) {
+        shard_take_part(shard, target->shard, &link);
     }
-    return stop_other_links(migration, &migration->target, source->shards, source->count) ||
-           migrate_fail_at_target(migration);
+    return is_started;
 }
 
-/* Old receipts go first, or an interrupted start would look like an unfinished cut-over. */
-static bool start_pair_links(struct source *source)
+/* Returns the shard that has failed, or NULL. */
+static struct target *start_links(struct source *source)
 {
     struct migration *migration = source->migration;
-    for (size_t i = 0; i < source->count; i++) {
-        struct shard *shard = &source->shards[i];
-        struct target *target = source_target(source, shard);
-        shard->may_replace = migration->replaces || shard->link.epoch == 0;
-        if (shard->may_replace && !shard->is_cut_over && !hand_over_clear_receipt(target)) {
-            return migrate_fail_at(target);
+    const bool is_new = !source->has_started && (migration->replaces || source->link_count == 0);
+    /* Old receipts go first, or an interrupted start would look like an unfinished cut-over. */
+    for (size_t i = 0; is_new && migration->layout.count > 1 && i < migration->layout.count; i++) {
+        if (!hand_over_clear_receipt(migration_target(migration, i))) {
+            return migration_target(migration, i);
         }
     }
     for (size_t i = 0; i < source->count; i++) {
-        struct shard *shard = &source->shards[i];
-        struct target *target = source_target(source, shard);
-        if (shard->is_cut_over) {
+        source->shards[i].awaits_link &= !is_new;
+    }
+    for (size_t i = 0; i < migration->layout.count; i++) {
+        struct target *target = migration_target(migration, i);
+        if (!source_is_followed_by(source, i)) {
             migrate_say("Shard %zu is already cut over. Repeat --cut-over for the others.", i);
-        } else if (!migration_start_link(migration, target, &shard->link, migration->replaces) ||
-                   !stop_other_links(migration, target, shard, 1)) {
-            return migrate_fail_at(target);
+            continue;
+        }
+        for (size_t j = 0; j < source->count; j++) {
+            if (!source->shards[j].awaits_link && !start_part(source, &source->shards[j], target)) {
+                return target;
+            }
+        }
+        if (is_new && !stop_foreign_links(source, target)) {
+            return target;
         }
     }
-    return true;
-}
-
-static bool can_resume(const struct source *source)
-{
-    for (size_t i = 0; i < source->count; i++) {
-        if (position_parse(source->shards[i].link.position).id[0] == '\0') {
-            return false;
-        }
-    }
-    return true;
-}
-
-/* ---- threads ---- */
-
-struct worker {
-    pthread_t thread;
-    struct migration migration;
-    struct follower follower;
-    atomic_bool *stops;
-    enum link_end end;
-};
-
-static void *work(void *context)
-{
-    struct worker *worker = context;
-    worker->end = migration_open(&worker->migration)
-                      ? follower_run(&worker->follower, &worker->migration, worker->stops)
-                      : LINK_FAILED;
-    atomic_store(worker->stops, true);
-    migration_close(&worker->migration);
     return NULL;
 }
 
-static enum link_end run_followers(struct source *source, bool copies, bool may_replace)
+/* One flush is faster than a sweep for each link. All links are marked as partial before it. */
+static bool clear_all(struct source *source)
 {
-    struct link_group group = {.count = source->count, .copies = copies};
-    struct worker *workers = memory_new(source->count, sizeof *workers);
-    enum link_end end = LINK_RUNS;
-    size_t started = 0;
-    for (; started < source->count; started++) {
-        struct worker *worker = &workers[started];
-        worker->migration = *source->migration;
-        worker->stops = &group.has_ended;
-        worker->follower.shard = &source->shards[started];
-        worker->follower.base.group = source->count > 1 ? &group : NULL;
-        worker->follower.base.is_first = started == 0;
-        worker->follower.base.may_replace = may_replace;
-        worker->follower.source = source;
-        channel_close(&source->shards[started].channel);
-        if (pthread_create(&worker->thread, NULL, work, worker) != 0) {
-            (void)migrate_fail("cannot start a thread; check `ulimit -u`");
-            atomic_store(&group.has_ended, true);
-            end = LINK_FAILED;
-            break;
+    bool is_done = true;
+    for (size_t i = 0; i < source->count && is_done; i++) {
+        struct shard *shard = &source->shards[i];
+        struct applier applier;
+        applier_init_shards(&applier, source->migration, &shard->link, shard->parts);
+        is_done = applier_submit(&applier, POSITION_NOTHING_COPIED) && applier_drain(&applier);
+        if (is_done && i + 1 == source->count) {
+            request_put(applier_add(&applier), WORDS("FLUSHALL"));
+            is_done = applier_submit(&applier, POSITION_NOTHING_COPIED) && applier_drain(&applier);
+        }
+        if (!is_done && applier.end != LINK_FAILED) {
+            (void)migrate_fail("the cluster has changed meanwhile; run this command again");
+        }
+        applier_done(&applier);
+        (void)snprintf(shard->link.position, LINK_TEXT_SIZE, POSITION_NOTHING_COPIED);
+        for (size_t j = 0; j < SHARDS_MAX; j++) {
+            (void)snprintf(shard->parts[j].position, LINK_TEXT_SIZE, POSITION_NOTHING_COPIED);
         }
     }
-    for (size_t i = 0; i < started; i++) {
-        (void)pthread_join(workers[i].thread, NULL);
-        end = workers[i].end > end ? workers[i].end : end;
-    }
-    free(workers);
-    return end;
+    return is_done;
 }
 
-/* Errors are left to the next step. */
-static void note_connecting(struct source *source)
+/* ---- following ---- */
+
+static bool is_refused(struct migration *migration)
 {
-    struct response reply;
-    for (size_t i = 0; i < source->count; i++) {
-        if (!target_note(&source->migration->target, &source->shards[i].link, LINK_PHASE_CONNECTING,
-                         0, &reply)) {
-            return;
+    for (size_t i = 0; i < migration->layout.count; i++) {
+        if (migration_target(migration, i)->channel.is_refused) {
+            return true;
         }
     }
+    return false;
 }
 
-/* Returns how the migration has ended, or LINK_RUNS if the followers can start again. */
-static enum link_end rediscover(struct source *source, uint32_t pause_ms)
+/* Finds the shards of both sides again. Returns LINK_RUNS if the followers can start. */
+static enum link_end restart(struct source *source)
 {
     struct migration *migration = source->migration;
-    channel_close(&migration->target.channel);
-    note_connecting(source);
-    for (bool is_found = false; !is_found; pause_ms = retry_pause_ms(pause_ms, 0, false)) {
-        if (!channel_sleep(migration->io, pause_ms)) {
-            return LINK_INTERRUPTED;
+    for (uint32_t pause_ms = 0; channel_sleep(migration->io, pause_ms);
+         pause_ms = retry_pause_ms(pause_ms, 0, false)) {
+        if (source->is_kvapp) {
+            (void)source_rediscover(source);
         }
-        is_found = source_rediscover(source);
+        if (!migration_find_shards(migration) || !source_load_links(source)) {
+            if (is_refused(migration)) {
+                return LINK_FAILED;
+            }
+            continue;
+        }
+        if (source->shards[0].link.epoch == 0) {
+            return LINK_REMOVED;
+        }
+        if (source->foreign_count > 0) { /* No server has told of the source's new shard yet. */
+            continue;
+        }
+        const struct target *failed = start_links(source);
+        if (failed == NULL) {
+            migrate_say("Following %zu shard%s of the source into %zu of the cluster.",
+                        source->count, source->count == 1 ? "" : "s", migration->layout.count);
+            return LINK_RUNS;
+        }
+        if (failed->channel.is_refused && !failed->lacks_link) {
+            (void)migrate_fail_at(failed);
+            return LINK_FAILED;
+        }
     }
-    if (!source_load_links(source)) {
-        return LINK_FAILED;
-    }
-    if (source->link_count == 0) {
-        return LINK_REMOVED;
-    }
-    return check_resumable(source) && start_links(source, false) ? LINK_RUNS : LINK_FAILED;
+    return LINK_INTERRUPTED;
 }
 
-static enum link_end follow_primaries(struct source *source, bool may_replace)
+static enum link_end follow_links(struct source *source, bool may_replace)
 {
-    struct io *io = source->migration->io;
-    enum link_end cause = LINK_RUNS;
-    for (uint32_t pause_ms = 0;;) {
-        const bool copies = cause == LINK_NEEDS_COPY || !can_resume(source);
-        const bool was_lost = cause == LINK_LOST_PRIMARY;
-        const uint64_t begin_us = io_clock_us(io);
-        may_replace = may_replace && !can_resume(source);
-        cause = run_followers(source, copies, may_replace);
-        if (cause != LINK_LOST_PRIMARY && cause != LINK_NEEDS_COPY) {
-            return cause;
-        }
-        if (cause == LINK_LOST_PRIMARY && !was_lost) {
-            migrate_say("A primary is unreachable; asking the Redis Cluster for its successor");
-        }
-        pause_ms = retry_pause_ms(pause_ms, io_clock_us(io) - begin_us, copies);
-        const enum link_end end = rediscover(source, pause_ms);
-        if (end != LINK_RUNS) {
-            return end;
-        }
+    bool is_clear = may_replace && source->count > 1;
+    enum link_end end = !is_clear || clear_all(source) ? LINK_RUNS : LINK_FAILED;
+    for (; end == LINK_RUNS; may_replace = is_clear = false) {
+        end = source->uses_scan ? mirror_run(source, may_replace)
+                                : followers_run(source, may_replace, is_clear);
+        end = end == LINK_NEW_LAYOUT ? restart(source) : end;
     }
+    return end;
 }
 
 bool source_follow(struct source *source)
@@ -275,11 +241,15 @@ bool source_follow(struct source *source)
     }
     const bool may_replace = migration->replaces || source->link_count == 0;
     struct site_follower *site = NULL;
-    if (!may_start(source) || !(source->is_paired ? start_pair_links(source)
-                                                  : start_links(source, migration->replaces))) {
+    if (!may_start(source)) {
         return false;
     }
-    const bool has_final_users = source->cut_over_count > 0;
+    const struct target *failed = start_links(source);
+    if (failed != NULL) {
+        return migrate_fail_at(failed);
+    }
+    source->has_started = true;
+    const bool has_final_users = source->cut_over_shards != 0;
     if (!has_final_users && !baseline_hand_to_link(migration, source->shards[0].link.name)) {
         return migrate_fail_at_target(migration);
     }
@@ -293,9 +263,7 @@ bool source_follow(struct source *source)
     if (has_final_users || watch != NULL) {
         migrate_say("Following %s. The cluster serves reads, and refuses other writes.",
                     migration->url.shown);
-        end = source->uses_scan   ? mirror_run(source, may_replace)
-              : source->is_paired ? pair_followers_run(source)
-                                  : follow_primaries(source, may_replace);
+        end = follow_links(source, may_replace);
     }
     loss_watch_stop(watch);
     const bool has_etcd_keys = site_stop_following(site);

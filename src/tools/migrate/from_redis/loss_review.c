@@ -6,14 +6,15 @@
 
 enum { ALL_KINDS = LOSS_BIT(LOSS_KINDS) - 1 };
 
+/* The losses of all links are in shard 0. */
 bool source_accept_losses(struct source *source, bool resets)
 {
-    for (size_t i = 0; i < source->count; i++) {
-        struct shard *shard = &source->shards[i];
-        struct target *target = source_target(source, shard);
-        if (!shard->is_cut_over &&
-            !loss_list_accept(source->migration, target, shard->link.name, resets)) {
-            return migrate_fail_at(target);
+    struct migration *migration = source->migration;
+    for (size_t i = 0; i < source->count && source_is_followed_by(source, 0); i++) {
+        const struct shard *shard = &source->shards[i];
+        if (!shard->awaits_link &&
+            !loss_list_accept(migration, &migration->target, shard->link.name, resets)) {
+            return migrate_fail_at_target(migration);
         }
     }
     return true;
@@ -81,8 +82,7 @@ static bool collect_all(struct source *source, struct losses *all)
 {
     bool is_read = true;
     for (size_t i = 0; i < source->count && is_read; i++) {
-        struct shard *shard = &source->shards[i];
-        is_read = collect(source, source_target(source, shard), shard->link.name, all);
+        is_read = collect(source, &source->migration->target, source->shards[i].link.name, all);
     }
     return is_read &&
            (!source->moves_etcd || collect(source, &source->migration->target, ETCD_LINK, all));
@@ -111,10 +111,10 @@ bool source_require_whole(struct source *source)
 {
     size_t count = 0;
     return source_accept_losses(source, false) &&
-           (source->cut_over_count > 0 ||
+           (source->cut_over_shards != 0 ||
             (source_copy_users(source, true) && source_compare_definitions(source))) &&
-           source_recheck_keys(source) && source_report_losses(source, &count) &&
-           (count == 0 || fail_for_losses());
+           (source->cut_over_shards != 0 || source_recheck_keys(source)) &&
+           source_report_losses(source, &count) && (count == 0 || fail_for_losses());
 }
 
 bool source_require_still_whole(struct source *source)
@@ -122,7 +122,7 @@ bool source_require_still_whole(struct source *source)
     struct losses all = {0};
     bool has_new_users = false;
     const bool is_read =
-        (source->cut_over_count > 0 ||
+        (source->cut_over_shards != 0 ||
          (source_find_new_users(source, &has_new_users) &&
           (!has_new_users || (source_copy_users(source, true) && source_store_baseline(source))) &&
           source_compare_definitions(source))) &&
@@ -165,9 +165,9 @@ static void add_differences(struct response libraries, struct response other, co
     }
 }
 
-static bool compare(struct source *source, struct shard *shard, struct losses *losses)
+static bool compare(struct source *source, struct shard *shard, struct target *target,
+                    struct losses *losses)
 {
-    struct target *target = source_target(source, shard);
     struct response theirs;
     struct response ours;
     if (!shard_call(shard, WORDS("FUNCTION", "LIST", "WITHCODE"), &theirs)) {
@@ -187,18 +187,22 @@ static bool compare(struct source *source, struct shard *shard, struct losses *l
         return migrate_fail_at(target);
     }
     add_differences(theirs, ours, "missing", "the code differs", target, losses);
-    if (source->is_paired || shard == source->shards) {
+    if (shard == source->shards) {
         add_differences(ours, theirs, "only", NULL, target, losses);
     }
     return true;
 }
 
-/* A cluster without shards gets only the libraries of the first primary. */
+/* All shards get the libraries of the first primary. */
 bool source_compare_functions(struct source *source, struct losses *losses)
 {
+    struct migration *migration = source->migration;
     bool is_compared = true;
     for (size_t i = 0; i < source->count && is_compared; i++) {
-        is_compared = compare(source, &source->shards[i], losses);
+        is_compared = compare(source, &source->shards[i], &migration->target, losses);
+    }
+    for (size_t i = 1; i < migration->layout.count && is_compared; i++) {
+        is_compared = compare(source, source->shards, migration_target(migration, i), losses);
     }
     return is_compared;
 }

@@ -159,7 +159,7 @@ struct loss_watch *loss_watch_start(const struct source *source)
     watch->migration = *source->migration;
     watch->source = *source;
     watch->source.migration = &watch->migration;
-    watch->source.is_paired = false; /* Shard 0 has all users and indexes. */
+    watch->source.directory = NULL;
     watch->source.unstored = (struct losses){0};
     watch->source.shards = memory_new(source->count, sizeof *source->shards);
     for (size_t i = 0; i < source->count; i++) {

@@ -17,6 +17,8 @@ enum {
     UNREAD_SIZE_MAX = 256 * 1024 * 1024, /* of events */
 };
 
+#define NO_SHARDS "the source has shards, or is being split, so follow it without --scan"
+
 struct mirror {
     struct link_follower base;
     struct source *source;
@@ -51,6 +53,9 @@ bool mirror_is_possible(struct source *source)
     struct response reply;
     if (source->is_cluster) {
         return migrate_fail("--scan cannot follow a Redis Cluster");
+    }
+    if (source->directory != NULL) {
+        return migrate_fail(NO_SHARDS);
     }
     if (!shard_call(&source->shards[0], WORDS("CONFIG", "GET", "notify-keyspace-events"), &reply)) {
         return false;
@@ -247,12 +252,19 @@ static bool copy_silent_types(struct mirror *mirror)
     return true;
 }
 
+static bool check_no_shards(struct mirror *mirror)
+{
+    struct response info;
+    return channel_call(&mirror->dumps, WORDS("INFO", "cluster"), &info) &&
+           (info_field(info.text, "shard").size == 0 ||
+            applier_fail(&mirror->base.applier, NO_SHARDS));
+}
+
 /* An idle source sends no events, so this call is also what notices that it is unreachable. */
 static bool read_counts(struct mirror *mirror, struct response *ret_info)
 {
     mirror->dumps.timeout_ms = LOOK_TIMEOUT_MS;
-    bool is_read = (!mirror->source->is_kvapp ||
-                    sharded_source_check(&mirror->base.applier, &mirror->dumps)) &&
+    bool is_read = (!mirror->source->is_kvapp || check_no_shards(mirror)) &&
                    channel_call(&mirror->dumps, WORDS("INFO", "replication"), ret_info);
     if (is_read) {
         (void)position_set_id(&mirror->history, info_field(ret_info->text, "master_replid"));
@@ -393,7 +405,7 @@ static enum source_offer connect_source(struct link_follower *base)
 
 static struct history_source source_of_history(const struct mirror *mirror)
 {
-    return (struct history_source){mirror->source->migration, mirror->source->is_kvapp, NULL};
+    return (struct history_source){mirror->source->migration, mirror->source, 0, NULL};
 }
 
 static bool check_history(struct link_follower *base)
@@ -458,8 +470,8 @@ static const char *problem(struct link_follower *base)
                                             : NULL;
 }
 
-static const struct follow_steps steps = {connect_source, check_history, copy, follow_events,
-                                          problem};
+static const struct follow_steps steps = {connect_source, check_history, copy,
+                                          follow_events,  problem,       NULL};
 
 /* The link must not look abandoned while the source is slow to respond. */
 static bool on_events_wait(struct channel *channel)
@@ -492,7 +504,7 @@ enum link_end mirror_run(struct source *source, bool may_replace)
                 "suggestion dictionaries are only up to date after --verify or --cut-over.");
     mirror.events.on_wait = on_events_wait;
     mirror.dumps.on_wait = on_dumps_wait;
-    applier_init(&mirror.base.applier, &migration->target, &shard->link);
+    applier_init_shards(&mirror.base.applier, migration, &shard->link, shard->parts);
     mirror.writer = loss_writer_of(migration, &mirror.base.applier);
     const enum link_end end = follow_run(&mirror.base);
     losses_done(&mirror.writer.losses);

@@ -12,6 +12,7 @@
 #include "tools/migrate/from_redis/scan.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 enum { REPORTED_MAX = 20, COUNT_ATTEMPTS = 5 };
 
@@ -19,6 +20,7 @@ struct search {
     struct scan scan;
     struct source *source;
     struct channel *other; /* the side that should have the same keys; NULL: not compared */
+    unsigned shard;        /* of the cluster, whose keys are compared */
     const char *absence;   /* the finding if it lacks one */
     struct missing_types missing;
     uint64_t unsupported_count;
@@ -115,13 +117,24 @@ static bool on_page(struct scan *scan, struct response keys)
 {
     struct search *search = CONTAINER_OF(scan, struct search, scan);
     struct buf suspects = {0};
-    bool is_checked = check_keys(search, keys, &suspects);
+    struct buf own = {0};
+    while (keys.text.size > 0) {
+        const struct slice key = response_next(&keys).text;
+        if (search->other == NULL ||
+            layout_owner(&search->source->migration->layout, strtoull(scan->database, NULL, 10),
+                         key) == search->shard) {
+            request_add(&own, key);
+        }
+    }
+    keys.text = buf_slice(&own);
+    bool is_checked = own.size == 0 || check_keys(search, keys, &suspects);
     if (is_checked && suspects.size > 0) {
         keys.text = buf_slice(&suspects);
         is_checked = shard_await_cluster(search->source, search->source->shards) &&
                      check_keys(search, keys, NULL);
     }
     buf_done(&suspects);
+    buf_done(&own);
     return is_checked;
 }
 
@@ -175,24 +188,38 @@ static bool count_keys(struct channel *channel, bool is_kvapp, uint64_t *ret_cou
 bool missed_keys_check_rest(struct source *source)
 {
     struct channel *theirs = &source->shards[0].channel;
-    struct channel *ours = &source->migration->target.channel;
+    struct migration *migration = source->migration;
     for (unsigned attempt = 0; attempt < COUNT_ATTEMPTS; attempt++) {
         uint64_t at_source = 0;
         uint64_t in_cluster = 0;
         if (!count_keys(theirs, source->is_kvapp, &at_source) ||
-            (attempt > 0 && !shard_await_cluster(source, source->shards)) ||
-            !count_keys(ours, true, &in_cluster)) {
+            (attempt > 0 && !shard_await_cluster(source, source->shards))) {
             return false;
+        }
+        for (size_t i = 0; i < migration->layout.count; i++) {
+            uint64_t count = 0;
+            if (!count_keys(&migration_target(migration, i)->channel, true, &count)) {
+                return false;
+            }
+            in_cluster += count;
         }
         if (at_source == in_cluster) {
             return true;
         }
     }
-    struct search search = {.source = source, .other = ours, .absence = "missing in the cluster"};
-    if (!scan_side(&search, theirs, source->is_kvapp)) {
-        return false;
+    struct search search = {.source = source};
+    for (; search.shard < migration->layout.count; search.shard++) {
+        struct channel *ours = &migration_target(migration, search.shard)->channel;
+        search.other = ours;
+        search.absence = "missing in the cluster";
+        if (!scan_side(&search, theirs, source->is_kvapp)) {
+            return false;
+        }
+        search.other = theirs;
+        search.absence = "only in the cluster";
+        if (!scan_side(&search, ours, true)) {
+            return false;
+        }
     }
-    search.other = theirs;
-    search.absence = "only in the cluster";
-    return scan_side(&search, ours, true) && conclude(&search);
+    return conclude(&search);
 }

@@ -116,6 +116,7 @@ static enum trial_result source_try_login(struct source *source, const char *ser
 static bool find_one_way_source(struct source *source, bool uses_scan, bool *ret_is_one_way)
 {
     struct shard *shard = &source->shards[0];
+    const bool has_shards = source->migration->target.shard_count > 0;
     bool has_sentinels = false;
     if (!source->is_kvapp && !shard_find_sentinels(shard, &has_sentinels)) {
         return false;
@@ -133,11 +134,15 @@ static bool find_one_way_source(struct source *source, bool uses_scan, bool *ret
     } else if (source->is_cluster) {
         migrate_say("Warning: a Redis Cluster cannot replicate from kvapp, so " ONE_WAY ". To "
                     "keep them, use `kvapp export`.");
+    } else if (has_shards) {
+        migrate_say("Warning: Redis cannot replicate from several shards, so " ONE_WAY ". To keep "
+                    "them, use `kvapp export`.");
     } else if (uses_scan) {
         migrate_say("Warning: the migration uses --scan, so " ONE_WAY ". If the source allows "
                     "PSYNC, migrate without --scan. Otherwise, `kvapp export` keeps these writes.");
     }
-    *ret_is_one_way = has_sentinels || source->is_kvapp || source->is_cluster || uses_scan;
+    *ret_is_one_way =
+        has_sentinels || source->is_kvapp || source->is_cluster || has_shards || uses_scan;
     return true;
 }
 

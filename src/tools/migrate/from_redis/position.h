@@ -11,7 +11,9 @@
 
 #include <inttypes.h>
 
-#define POSITION_NOTHING_COPIED "copy 0"
+/* A whole copy whose stream cannot continue, and a copy that the shards do not agree on. */
+#define POSITION_WITHOUT_STREAM "0000000000000000000000000000000000000000 0 0"
+#define POSITION_MIXED "copy mixed"
 
 enum { REPLICATION_ID_SIZE = 40 };
 

@@ -51,7 +51,6 @@ static size_t request_keys(struct follower *follower)
         request_put_key(out, WORDS("DUMP"), key->name);
         request_put_key(out, WORDS(has_expire_time(follower) ? "PEXPIRETIME" : "PTTL"), key->name);
     }
-    request_put(out, WORDS("INFO", "replication"));
     return count;
 }
 
@@ -63,12 +62,16 @@ static bool read_success(struct follower *follower, struct response *ret_reply)
     if (ret_reply->type != '-') {
         return true;
     }
+    if (follower->source->is_kvapp && response_is_error(ret_reply, "MOVED")) {
+        return follower_demand_sync(follower, "a split has moved a key that must be read again");
+    }
     if (!response_is_error(ret_reply, "NOPERM") && !response_is_error(ret_reply, "ERR") &&
         !response_is_error(ret_reply, "NOAUTH")) {
         return channel_fail(&follower->dumps, "%.*s", SHOWN(ret_reply->text));
     }
     return applier_fail(&follower->base.applier,
-                        "the source: %.*s\nTo copy JSON documents, its user needs INFO, SELECT, "
+                        "the source: %.*s\nTo copy JSON documents, and the keys of commands that "
+                        "span shards, its user needs INFO, SELECT, "
                         "DUMP, PEXPIRETIME and PTTL on all keys. Fix that, and run this command "
                         "again to resume.",
                         SHOWN(ret_reply->text));
@@ -114,6 +117,8 @@ static bool read_group(struct follower *follower, struct group *group)
     for (size_t i = 0; i < group->count && is_read; i++) {
         is_read = read_copy(follower, &group->dumps, &group->copies[i]);
     }
+    /* A kvapp server may answer INFO before it has executed the reads that precede it. */
+    request_put(&follower->dumps.out, WORDS("INFO", "replication"));
     return is_read && read_offset(follower, &group->time.latest);
 }
 
@@ -156,7 +161,7 @@ bool follower_reach_dumps(struct follower *follower)
     struct channel *dumps = &follower->dumps;
     struct response reply;
     return channel_is_up(dumps) ||
-           (channel_open(dumps, follower->base.name) &&
+           (source_connect(dumps, follower->base.name, follower->source->is_kvapp) &&
             (!follower->source->is_cluster || channel_call(dumps, WORDS("READONLY"), &reply)));
 }
 
@@ -172,7 +177,7 @@ bool follower_copy_dirty_keys(struct follower *follower)
     }
     buf_done(&group.dumps);
     if (!is_copied) {
-        (void)channel_fail(&follower->feed.channel, "cannot copy a JSON document: %s",
+        (void)channel_fail(&follower->feed.channel, "cannot read a key again: %s",
                            follower->dumps.error);
         channel_close(&follower->dumps);
     }
@@ -183,10 +188,10 @@ bool follower_shares_history(struct follower *follower)
 {
     struct response info;
     const struct position *position = &follower->position;
-    return position->ahead <= position->offset ||
-           strcmp(position->id, follower->feed.received.id) == 0 ||
+    const uint64_t highest = larger(position->ahead, follower_highest_offset(follower));
+    return highest <= position->offset || strcmp(position->id, follower->feed.received.id) == 0 ||
            (follower_reach_dumps(follower) &&
             channel_call(&follower->dumps, WORDS("INFO", "replication"), &info) &&
             slice_is_word(info_field(info.text, "master_replid2"), position->id) &&
-            response_info_number(info.text, "second_repl_offset") > position->ahead);
+            response_info_number(info.text, "second_repl_offset") > highest);
 }

@@ -7,6 +7,7 @@
  */
 #include "tools/migrate/from_redis/source.h"
 
+#include "base/amounts.h"
 #include "base/hash.h"
 #include "config/program/interrupt.h"
 #include "tools/migrate/from_redis/indexes.h"
@@ -261,21 +262,33 @@ static bool force_users(struct source *source)
     return !interrupt_pending();
 }
 
+/* Returns the highest revision of the shards that respond. */
+static uint64_t find_last_revision(struct migration *migration)
+{
+    uint64_t last = 0;
+    for (size_t i = 0; i < migration->layout.count; i++) {
+        struct channel *cluster = &migration_target(migration, i)->channel;
+        struct response info;
+        if (channel_is_up(cluster) && channel_call(cluster, WORDS("INFO", "migration"), &info)) {
+            last = larger(last, response_info_number(info.text, "migration_revision"));
+        }
+    }
+    return last;
+}
+
 bool source_reopen(void *context, bool has_diverged)
 {
     struct source *source = context;
-    struct channel *cluster = &source->migration->target.channel;
-    struct response info = {0};
     if ((!source->is_kvapp && !check_no_other_primary(source)) ||
         (has_diverged && !force_users(source))) {
         return false;
     }
     if (source->is_kvapp && has_diverged) {
-        const bool is_known =
-            channel_is_up(cluster) && channel_call(cluster, WORDS("INFO", "migration"), &info);
-        const uint64_t last = is_known ? response_info_number(info.text, "migration_revision") : 0;
-        if (!fence_skip_revisions(&source->shards[0], last)) {
-            return false;
+        const uint64_t last = find_last_revision(source->migration);
+        for (size_t i = 0; i < source->count; i++) {
+            if (!fence_skip_revisions(&source->shards[i], last)) {
+                return false;
+            }
         }
     }
     bool is_open = true;
@@ -326,26 +339,6 @@ static bool may_force(struct source *source)
            migrate_fail("the rollback was not started, and the cluster still accepts writes");
 }
 
-/* The slots are not compared, because the source may have changed since the cut-over. */
-static bool force_shards(struct source *source)
-{
-    struct migration *migration = source->migration;
-    struct source_link links[SHARDS_MAX];
-    if (!pairs_check_source(source) || !migration_open_shards(migration)) {
-        return false;
-    }
-    struct hand_over hand_over = source_hand_over(source);
-    hand_over.covers_shards = true;
-    for (size_t i = 1; i < migration->target.shard_count; i++) {
-        links[i] = i < source->count
-                       ? source->shards[i].link
-                       : (struct source_link){.name = REDIS_LINK, .keyspace = FOLLOWED_REDIS};
-        hand_over.parts[hand_over.part_count++] =
-            (struct hand_over_part){migration_target(migration, i), &links[i]};
-    }
-    return hand_over_force_back(&hand_over);
-}
-
 /* A kvapp source without a fence has either been reopened, or has returned after a failure. Then
  * the cluster's etcd keyspace is assumed to be its copy. */
 static bool force(struct source *source)
@@ -367,7 +360,13 @@ static bool force(struct source *source)
                     "cluster.");
     }
     struct hand_over hand_over = source_hand_over(source);
-    return hand_over_force_back(&hand_over);
+    struct source_link links[SHARDS_MAX];
+    for (size_t i = 1; i < hand_over.part_count; i++) {
+        links[i] = shard->link;
+        hand_over.parts[i].link = &links[i];
+    }
+    return hand_over_force_back(&hand_over) &&
+           (!hand_over.covers_shards || migration_check_unsplit(source->migration));
 }
 
 bool source_roll_back(struct source *source)
@@ -377,8 +376,8 @@ bool source_roll_back(struct source *source)
     struct response reply;
     if (options_number(migration->options, OPTION_FORCE) != 0) {
         const bool lists_shards = migration->target.shard_count > 0;
-        const bool is_forced =
-            may_force(source) && (lists_shards ? force_shards(source) : force(source));
+        const bool is_forced = may_force(source) &&
+                               (!lists_shards || migration_list_shards(migration)) && force(source);
         if (is_forced) {
             conclude_forced(source);
         }
@@ -389,8 +388,8 @@ bool source_roll_back(struct source *source)
                             "may lose its most recent writes.");
     }
     if (migration->target.shard_count > 0) {
-        return migrate_fail("a rollback without loss does not work with shards, because a Redis "
-                            "Cluster cannot replicate from kvapp. --force reopens the source "
+        return migrate_fail("a rollback without loss does not work with shards, because the "
+                            "source cannot replicate from them. --force reopens the source "
                             "without the writes since the cut-over; `kvapp export` keeps them.");
     }
     if (!check_modules(source) || !check_replica(source) || !check_no_errors(shard)) {

@@ -279,6 +279,61 @@ static bool check_filter_defaults(struct source *source)
     return true;
 }
 
+static bool read_pins(struct response reply, struct pins *ret_pins)
+{
+    return reply.type == '*' && pins_decode(response_next(&reply).text, ret_pins);
+}
+
+/* Sends KV.PIN with these rules. */
+static bool add_pins(struct target *target, const struct pin_rules *rules)
+{
+    struct buf words = {0};
+    struct response reply;
+    struct reader reader = pin_rules_reader(rules);
+    size_t count = 1;
+    for (struct pin_rule rule; pin_rules_next(&reader, &rule); count += 2) {
+        request_add(&words, slice_of_string(pin_kind_names[rule.kind]));
+        request_add(&words, rule.prefix);
+    }
+    request_begin(&target->channel.out, count);
+    request_add(&target->channel.out, slice_of_string("KV.PIN"));
+    buf_append_slice(&target->channel.out, buf_slice(&words));
+    buf_done(&words);
+    return channel_read(&target->channel, &reply) && reply.type == ':';
+}
+
+/* Applications rely on the source's rules. A cluster without shards can take any at any time, but
+ * one with shards would have to move keys. A side that refuses KV.PINS is not compared. */
+static bool compare_pins(struct source *source, bool copies)
+{
+    struct target *target = &source->migration->target;
+    struct response reply;
+    struct pins theirs;
+    struct pins ours;
+    if (!shard_call(&source->shards[0], WORDS("KV.PINS"), &reply)) {
+        return false;
+    }
+    if (!read_pins(reply, &theirs) || theirs.rules.size == 0) {
+        return true;
+    }
+    if (!target_call(target, WORDS("KV.PINS"), &reply)) {
+        return migrate_fail_at(target);
+    }
+    if (!read_pins(reply, &ours) || slice_equal(slice_of(ours.rules.bytes, ours.rules.size),
+                                                slice_of(theirs.rules.bytes, theirs.rules.size))) {
+        return true;
+    }
+    (void)response_next(&reply);
+    const bool may_copy = response_next(&reply).number <= 1 && ours.rules.size == 0;
+    if (may_copy && copies && add_pins(target, &theirs.rules)) {
+        migrate_say("Copied the source's prefix rules.");
+    } else if (!may_copy || copies) {
+        migrate_say("Warning: the source has other prefix rules than the cluster. `kvapp client "
+                    "shard pins` shows them, and changes those of prefixes without keys.");
+    }
+    return true;
+}
+
 static bool compare_all(struct source *source, bool copies)
 {
     const struct compared_setting policy = {"maxmemory-policy", "noeviction",
@@ -289,7 +344,7 @@ static bool compare_all(struct source *source, bool copies)
     return compare(source, &policy, copies) && compare(source, &events, copies) &&
            compare_search(source, copies) && compare_compatibility(source, copies) &&
            compare_empty_documents(source, copies) &&
-           (source->is_kvapp || check_filter_defaults(source));
+           (source->is_kvapp ? compare_pins(source, copies) : check_filter_defaults(source));
 }
 
 bool source_compare_settings(struct source *source)

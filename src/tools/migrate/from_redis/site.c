@@ -6,6 +6,7 @@
  */
 #include "tools/migrate/from_redis/source.h"
 
+#include "base/amounts.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "tools/migrate/from_etcd/follower.h"
@@ -60,18 +61,44 @@ static bool open_for_etcd(const struct migration *migration, struct migration *r
     return migration_open(ret_own);
 }
 
-/* Tells the cluster that removing the link promotes a site, and above which revision. */
+/* A follower can start while a shard of the source is down. */
+static bool find_last_revision(struct source *source, uint64_t *ret_revision)
+{
+    *ret_revision = 0;
+    for (size_t i = 0; i < source->count; i++) {
+        struct shard *shard = &source->shards[i];
+        struct response info;
+        if (i > 0 && source->migration->mode == MIGRATE_FOLLOW && !shard_reach(shard)) {
+            continue;
+        }
+        if (!shard_demand(shard, WORDS("INFO", "migration"), &info)) {
+            return false;
+        }
+        *ret_revision =
+            larger(*ret_revision, response_info_number(info.text, "migration_revision"));
+    }
+    return true;
+}
+
+/* Tells each shard that removing the links promotes a site, and above which revision. */
 static bool record_revision(struct source *source)
 {
-    struct shard *shard = &source->shards[0];
-    struct response info;
-    if (!shard_demand(shard, WORDS("INFO", "migration"), &info)) {
+    uint64_t revision;
+    if (!find_last_revision(source, &revision)) {
         return false;
     }
-    const uint64_t revision = response_info_number(info.text, "migration_revision");
-    return target_record(&source->migration->target, shard->link.name, LINK_RECORD_SITE,
-                         decimal(revision).text) ||
-           migrate_fail_at_target(source->migration);
+    for (size_t i = 0; i < source->migration->layout.count; i++) {
+        struct target *target = migration_target(source->migration, i);
+        for (size_t j = 0; j < source->count; j++) {
+            const struct shard *shard = &source->shards[j];
+            if (shard->parts[i].epoch != 0 &&
+                !target_record(target, shard->link.name, LINK_RECORD_SITE,
+                               decimal(revision).text)) {
+                return migrate_fail_at(target);
+            }
+        }
+    }
+    return true;
 }
 
 /* ---- following ---- */
@@ -135,6 +162,11 @@ static bool read_users_digest(struct channel *channel, uint64_t *ret_digest)
         return false;
     }
     *ret_digest = hash_bytes_seeded(settings.text.data, settings.text.size, digest);
+    if (!channel_call(channel, WORDS("KV.PINS"), &settings)) {
+        return false;
+    }
+    const struct slice pins = settings.type == '*' ? response_next(&settings).text : settings.text;
+    *ret_digest = hash_bytes_seeded(pins.data, pins.size, *ret_digest);
     return true;
 }
 
@@ -191,6 +223,9 @@ bool site_follow(struct source *source, struct site_follower **ret_follower)
     if (!record_revision(source)) {
         return false;
     }
+    if (!source_is_followed_by(source, 0)) { /* Its users and etcd keys are its own now. */
+        return true;
+    }
     struct site_follower *follower = memory_new(1, sizeof *follower);
     follower->migration = *source->migration;
     for (size_t i = 0; i < sizeof jobs / sizeof jobs[0]; i++, follower->thread_count++) {
@@ -232,16 +267,13 @@ static bool find_takeover(struct migration *migration, const char *record, bool 
     return true;
 }
 
-/* Prints nothing while the old site is unreachable. */
-static bool try_fence(struct source *source, const char *address, bool *ret_is_over)
+/* Prints nothing while a shard is unreachable. Returns false if a later attempt would fail, too. */
+static bool fence_shard(struct source *source, struct shard *shard, bool *ret_is_fenced)
 {
     struct migration *migration = source->migration;
-    struct shard *shard = &source->shards[0];
     struct response reply;
     bool is_due = false;
-    (void)snprintf(shard->address, sizeof shard->address, "%s", address);
-    if (!channel_open(&shard->channel, address) ||
-        !channel_demand(&shard->channel, WORDS("KV.FOLLOWING"), &reply) ||
+    if (!shard_reach(shard) || !channel_demand(&shard->channel, WORDS("KV.FOLLOWING"), &reply) ||
         !channel_demand(&shard->channel, WORDS("INFO", "etcd"), &reply)) {
         return !shard->channel.is_refused || shard_fail(shard);
     }
@@ -251,11 +283,32 @@ static bool try_fence(struct source *source, const char *address, bool *ret_is_o
         return !migration->target.channel.is_refused || migrate_fail_at_target(migration);
     }
     source->moves_etcd = source->moves_etcd || !uses_etcd;
-    if (is_due && !fence_old_site(source, shard)) {
-        return !shard->channel.is_refused;
+    *ret_is_fenced = !is_due || fence_old_site(source, shard);
+    return *ret_is_fenced || !shard->channel.is_refused;
+}
+
+/* A fenced shard cannot be split, so a second look finds all shards. */
+static bool try_fence(struct source *source, bool *ret_is_over)
+{
+    struct migration *migration = source->migration;
+    if (!source_rediscover(source)) {
+        return !source->shards[0].channel.is_refused || shard_fail(&source->shards[0]);
     }
-    *ret_is_over = true;
-    if (is_due) {
+    const size_t count = source->count;
+    bool are_fenced = true;
+    for (size_t i = 0; i < count; i++) {
+        bool is_fenced = false;
+        if (!fence_shard(source, &source->shards[i], &is_fenced)) {
+            return false;
+        }
+        are_fenced = are_fenced && is_fenced;
+    }
+    *ret_is_over = are_fenced && source_rediscover(source) && source->count == count;
+    if (!*ret_is_over) {
+        return true;
+    }
+    bool is_due = false;
+    if (find_takeover(migration, RECORD_TAKEOVER REDIS_LINK, &is_due) && is_due) {
         migrate_say("The old site refuses writes now. It keeps its data.");
     }
     return target_record(&migration->target, "", RECORD_TAKEOVER REDIS_LINK, "") ||
@@ -265,7 +318,7 @@ static bool try_fence(struct source *source, const char *address, bool *ret_is_o
 bool site_fence_after_takeover(struct source *source, bool *ret_has_taken_over)
 {
     struct migration *migration = source->migration;
-    const struct address_list *servers = &migration->url.servers;
+    const struct address_list *servers = &source->seeds;
     channel_close(&migration->target.channel); /* A follower may have left replies in it. */
     if (!find_takeover(migration, RECORD_TAKEOVER REDIS_LINK, ret_has_taken_over)) {
         return migrate_fail_at_target(migration);
@@ -277,8 +330,11 @@ bool site_fence_after_takeover(struct source *source, bool *ret_has_taken_over)
                 "soon as that site responds.",
                 migration->url.shown);
     bool is_over = false;
+    source->is_kvapp = true;
+    /* The server that responds first may be cut off from the others, so they take turns. */
     for (size_t next = 0; !is_over && channel_sleep(migration->io, LOOK_MS); next++) {
-        if (!try_fence(source, servers->at[next % servers->count].address, &is_over)) {
+        (void)channel_open(&source->shards[0].channel, servers->at[next % servers->count].address);
+        if (!try_fence(source, &is_over)) {
             break;
         }
     }
@@ -295,7 +351,7 @@ static bool run(struct source *source, bool (*step)(struct etcd_follower *follow
 {
     struct response info;
     enum etcd_use use = ETCD_UNUSED;
-    if (!source->is_kvapp) {
+    if (!source->is_kvapp || !source_is_followed_by(source, 0)) {
         return true;
     }
     if (!shard_demand(&source->shards[0], WORDS("INFO", "etcd"), &info)) {

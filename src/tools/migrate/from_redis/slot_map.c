@@ -89,7 +89,7 @@ void slot_map_free(struct slot_map *map)
     }
 }
 
-unsigned slot_map_find_difference(const struct slot_map *map, const uint8_t *owners)
+unsigned slot_map_find_difference(const struct slot_map *map, const uint16_t *owners)
 {
     unsigned slot = 0;
     while (slot < SLOTS && (map->owners[slot] == owners[slot] || map->owners[slot] == NO_PRIMARY)) {
@@ -98,21 +98,13 @@ unsigned slot_map_find_difference(const struct slot_map *map, const uint8_t *own
     return slot;
 }
 
-unsigned slot_map_find_gap(const struct slot_map *map)
+bool slot_map_has_new_gap(const struct slot_map *map, const uint16_t *owners)
 {
     unsigned slot = 0;
-    while (slot < SLOTS && map->owners[slot] != NO_PRIMARY) {
+    while (slot < SLOTS && (map->owners[slot] != NO_PRIMARY || owners[slot] == NO_PRIMARY)) {
         slot++;
     }
-    return slot;
-}
-
-bool slot_map_check_covered(const struct slot_map *map, struct channel *node)
-{
-    const unsigned slot = slot_map_find_gap(map);
-    return slot == SLOTS ||
-           channel_fail(node, "slot %u has no primary; assign it with `redis-cli --cluster fix`",
-                        slot);
+    return slot < SLOTS;
 }
 
 /* The node's own line of CLUSTER NODES ends with words like "[93->-ID]" and "[77-<-ID]". */

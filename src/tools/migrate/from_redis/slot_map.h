@@ -25,13 +25,10 @@ void slot_map_free(struct slot_map *map); /* Takes NULL. */
 
 /* Returns the first slot whose owner is not that in `owners`, or SLOTS. Slots without a primary are
  * ignored. */
-unsigned slot_map_find_difference(const struct slot_map *map, const uint8_t *owners);
+unsigned slot_map_find_difference(const struct slot_map *map, const uint16_t *owners);
 
-/* Returns the first slot without a primary, or SLOTS. */
-unsigned slot_map_find_gap(const struct slot_map *map);
-
-/* Fails if there is such a slot. `node` is the channel that the map was read from. */
-bool slot_map_check_covered(const struct slot_map *map, struct channel *node);
+/* Whether a slot that has an owner in `owners` has none in the map. */
+bool slot_map_has_new_gap(const struct slot_map *map, const uint16_t *owners);
 
 /* Fails if the primary is importing or migrating a slot, which only that node knows. */
 bool slot_map_check_at_rest(struct channel *primary);

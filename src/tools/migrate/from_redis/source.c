@@ -1,5 +1,6 @@
 #include "tools/migrate/from_redis/source.h"
 
+#include "base/amounts.h"
 #include "base/memory.h"
 #include "tools/migrate/follow.h"
 #include "tools/migrate/from_redis/mirror.h"
@@ -44,19 +45,38 @@ bool shard_fail(const struct shard *shard)
                             : "");
 }
 
-static bool reach(struct shard *shard)
+bool source_connect(struct channel *channel, const char *address, bool is_kvapp)
 {
-    return channel_is_up(&shard->channel) || channel_open(&shard->channel, shard->address);
+    struct response reply;
+    return channel_open(channel, address) &&
+           (!is_kvapp || channel_call(channel, WORDS("KV.SPANSLOTS"), &reply));
+}
+
+bool shard_reach(struct shard *shard)
+{
+    struct channel *channel = &shard->channel;
+    bool is_up = channel_is_up(channel) || source_connect(channel, shard->address, shard->is_kvapp);
+    for (size_t i = 0; i < shard->servers.count && !is_up && !channel->is_refused; i++) {
+        const char *address = shard->servers.at[i].address;
+        is_up = strcmp(address, shard->address) != 0 &&
+                source_connect(channel, address, shard->is_kvapp);
+    }
+    if (is_up) {
+        memcpy(shard->address, channel->address, sizeof shard->address);
+    }
+    return is_up;
 }
 
 bool shard_call(struct shard *shard, const char *const *words, struct response *ret_reply)
 {
-    return (reach(shard) && channel_call(&shard->channel, words, ret_reply)) || shard_fail(shard);
+    return (shard_reach(shard) && channel_call(&shard->channel, words, ret_reply)) ||
+           shard_fail(shard);
 }
 
 bool shard_demand(struct shard *shard, const char *const *words, struct response *ret_reply)
 {
-    return (reach(shard) && channel_demand(&shard->channel, words, ret_reply)) || shard_fail(shard);
+    return (shard_reach(shard) && channel_demand(&shard->channel, words, ret_reply)) ||
+           shard_fail(shard);
 }
 
 /* The state of a primary that the cluster must reach: an offset, or a token with --scan. */
@@ -81,12 +101,19 @@ static bool set_goal(struct shard *shard, struct goal *goal)
         shard_make_token(shard, goal->token);
         return shard_demand(shard, WORDS("PUBLISH", MIRROR_CHANNEL, goal->token), &reply);
     }
-    if (!shard_demand(shard, WORDS("INFO", "replication"), &reply)) {
+    /* INFO is local to a kvapp server. A read makes it catch up first. */
+    if ((shard->is_kvapp && !shard_call(shard, WORDS("KV.SHARDS"), &reply)) ||
+        !shard_demand(shard, WORDS("INFO", "replication"), &reply)) {
         return false;
     }
     (void)position_set_id(&goal->position, info_field(reply.text, "master_replid"));
     goal->position.offset = response_info_number(reply.text, "master_repl_offset");
     return true;
+}
+
+static bool is_of_stream(const struct source_link *link, const struct goal *goal)
+{
+    return strcmp(position_parse(link->position).id, goal->position.id) == 0;
 }
 
 static bool has_reached(const struct source_link *link, const struct goal *goal)
@@ -99,8 +126,7 @@ static bool has_reached(const struct source_link *link, const struct goal *goal)
     if (goal->token[0] != '\0') {
         return token != NULL && strcmp(token, goal->token) == 0;
     }
-    return at.id[0] != '\0' && strcmp(at.id, goal->position.id) == 0 &&
-           at.offset >= goal->position.offset;
+    return at.id[0] != '\0' && is_of_stream(link, goal) && at.offset >= goal->position.offset;
 }
 
 bool shard_await_cluster(struct source *source, struct shard *shard)
@@ -112,13 +138,18 @@ bool shard_await_cluster(struct source *source, struct shard *shard)
     }
     const uint64_t until_us = io_clock_us(migration->io) + shard->channel.timeout_ms * 1000ULL;
     do {
-        if (!target_find(source_target(source, shard), &shard->link)) {
-            return migrate_fail_at(source_target(source, shard));
+        /* A kvapp server reports no stream of its own until a follower has joined. */
+        if (source->is_kvapp && goal.token[0] == '\0' && !is_of_stream(&shard->link, &goal) &&
+            !set_goal(shard, &goal)) {
+            return false;
         }
-        if (shard->link.epoch == 0) {
+        if (!source_load_links(source)) {
+            return false;
+        }
+        if (shard->link.epoch == 0 && !shard->awaits_link) {
             return migrate_fail("the cluster no longer follows %s", shard->address);
         }
-        if (has_reached(&shard->link, &goal)) {
+        if (shard->link.epoch != 0 && has_reached(&shard->link, &goal)) {
             return true;
         }
     } while (io_clock_us(migration->io) < until_us && channel_sleep(migration->io, POLL_MS));
@@ -203,7 +234,7 @@ static void list_replicas(const struct source *source, struct slice info, struct
 
 bool shard_list_replicas(struct source *source, struct shard *shard)
 {
-    const struct address_list *servers = &source->migration->url.servers;
+    const struct address_list *servers = &shard->servers;
     struct response info = {0};
     const bool is_known = shard->replicas.size > 0; /* Cached: a role change drops replicas. */
     if (!shard_demand(shard, WORDS("INFO", "replication"), &info)) {
@@ -238,138 +269,127 @@ bool shard_visit_replicas(struct source *source, struct shard *shard,
     return true;
 }
 
-/* ---- finding the primaries ---- */
+/* ---- links ---- */
 
-struct shard shard_of(const struct migration *migration, const char *address, const char *name)
+/* Returns the number in a position of --scan. */
+static uint64_t scan_number(const char *position)
 {
-    struct shard shard = {.channel =
-                              source_channel(migration, migration->connection.options.timeout_ms),
-                          .link.keyspace = FOLLOWED_REDIS};
-    (void)snprintf(shard.address, sizeof shard.address, "%s", address);
-    (void)snprintf(shard.link.name, sizeof shard.link.name, "%s", name);
-    return shard;
+    return strtoull(strchr(position, ' '), NULL, 10);
 }
 
-static void free_shards(struct source *source)
+/* Makes `position` one that both shards have reached. */
+static void merge_position(char position[LINK_TEXT_SIZE], const char *other)
 {
-    for (size_t i = 0; i < source->count; i++) {
-        channel_close(&source->shards[i].channel);
-        buf_done(&source->shards[i].replicas);
+    struct position ours = position_parse(position);
+    const struct position theirs = position_parse(other);
+    if (strcmp(position, other) == 0) {
+        return;
     }
-    free(source->shards);
+    if (ours.id[0] != '\0' && strcmp(ours.id, theirs.id) == 0) {
+        const uint64_t ahead = larger(ours.ahead, theirs.ahead);
+        ours = theirs.offset < ours.offset ? theirs : ours;
+        ours.ahead = ahead;
+        position_format(&ours, position);
+    } else if (mirror_token(position) == NULL || mirror_token(other) == NULL) {
+        (void)snprintf(position, LINK_TEXT_SIZE, POSITION_MIXED);
+    } else if (scan_number(other) < scan_number(position)) {
+        (void)snprintf(position, LINK_TEXT_SIZE, "%s", other);
+    }
 }
 
-void source_close(struct source *source)
+void shard_take_part(struct shard *shard, size_t target, const struct source_link *link)
 {
-    free_shards(source);
-    losses_done(&source->unstored);
+    struct source_link *merged = &shard->link;
+    bool is_first = true;
+    for (size_t i = 0; i < target; i++) {
+        is_first = is_first && shard->parts[i].epoch == 0;
+    }
+    shard->parts[target].epoch = link->epoch;
+    memcpy(shard->parts[target].position, link->position, LINK_TEXT_SIZE);
+    if (is_first) {
+        *merged = *link;
+        return;
+    }
+    merge_position(merged->position, link->position);
+    if (link_is_broken(link) || strcmp(link->phase, LINK_PHASE_DIVERGED) == 0) {
+        memcpy(merged->phase, link->phase, LINK_TEXT_SIZE);
+        memcpy(merged->error, link->error, LINK_TEXT_SIZE);
+    }
 }
 
-/* A link is named after the lowest slot of its primary, which a failover does not change. */
-static bool discover(struct source *source, struct shard *asked)
-{
-    struct slot_map *map = reach(asked) ? slot_map_read(&asked->channel) : NULL;
-    if (map == NULL) {
-        return false;
-    }
-    free_shards(source);
-    source->shards = memory_new(map->count, sizeof *source->shards);
-    source->count = map->count;
-    for (size_t i = 0; i < map->count; i++) {
-        char name[32];
-        (void)snprintf(name, sizeof name, "redis-slot-%05u", map->primaries[i].first_slot);
-        source->shards[i] = shard_of(source->migration, map->primaries[i].address, name);
-    }
-    slot_map_free(map);
-    return true;
-}
+struct link_list {
+    struct source_link *at;
+    size_t count;
+};
 
-bool source_rediscover(struct source *source)
+static void take_links(struct source *source, struct shard *shard, const struct link_list *lists)
 {
-    for (size_t i = 0; i < source->count; i++) {
-        if (discover(source, &source->shards[i])) {
-            return true;
-        }
-    }
-    return false;
-}
-
-size_t source_linked_count(const struct source *source)
-{
-    size_t count = 0;
-    for (size_t i = 0; i < source->count; i++) {
-        count += source->shards[i].link.epoch != 0;
-    }
-    return count;
-}
-
-/* Loads the links of these primaries, which have the same target. */
-static bool load_links(struct source *source, struct shard *shards, size_t count)
-{
-    struct target *target = source_target(source, shards);
-    struct source_link *links;
-    size_t link_count;
-    if (!target_list(target, false, &links, &link_count)) {
-        return migrate_fail_at(target);
-    }
-    for (size_t i = 0; i < count; i++) {
-        struct source_link *link = &shards[i].link;
-        link->epoch = 0;
-        for (size_t j = 0; j < link_count; j++) {
-            if (strcmp(links[j].name, link->name) == 0) {
-                *link = links[j];
+    bool is_everywhere = source->link_count > 0;
+    memset(shard->parts, 0, sizeof shard->parts);
+    for (size_t target = 0; target < source->migration->layout.count; target++) {
+        for (size_t i = 0; i < lists[target].count; i++) {
+            if (strcmp(lists[target].at[i].name, shard->link.name) == 0) {
+                shard_take_part(shard, target, &lists[target].at[i]);
+                source->foreign_count--;
             }
         }
+        is_everywhere &= shard->parts[target].epoch != 0 || !source_is_followed_by(source, target);
     }
-    source->link_count += link_count;
-    free(links);
-    return true;
+    shard->link.epoch = is_everywhere ? shard->link.epoch : 0;
+    shard->awaits_link = !is_everywhere && source->link_count > 0 && source->directory != NULL &&
+                         source->directory->rows[shard - source->shards].has_parent;
 }
 
 /* When all links are gone, the receipts are those of a finished migration. */
-static bool find_cut_over_shards(struct source *source)
+static bool find_cut_over_shards(struct source *source, const struct link_list *lists)
 {
-    source->cut_over_count = 0;
-    for (size_t i = 0; i < source->count; i++) {
-        struct shard *shard = &source->shards[i];
-        shard->is_cut_over = false;
-        if (source->link_count > 0 && shard->link.epoch == 0 && !source->migration->replaces &&
-            !hand_over_find_receipt(source_target(source, shard), &shard->is_cut_over)) {
-            return migrate_fail_at(source_target(source, shard));
+    struct migration *migration = source->migration;
+    source->cut_over_shards = 0;
+    source->unlinked_shards = 0;
+    for (size_t i = 0; source->link_count > 0 && i < migration->layout.count; i++) {
+        bool is_cut_over = source->has_started;
+        if (lists[i].count > 0) {
+            continue;
         }
-        source->cut_over_count += shard->is_cut_over;
+        if (!is_cut_over && !migration->replaces &&
+            !hand_over_find_receipt(migration_target(migration, i), &is_cut_over)) {
+            return migrate_fail_at(migration_target(migration, i));
+        }
+        *(is_cut_over ? &source->cut_over_shards : &source->unlinked_shards) |= SHARD_BIT(i);
     }
     return true;
 }
 
 bool source_load_links(struct source *source)
 {
-    const size_t old_count = source->link_count;
-    const size_t step = source->is_paired ? 1 : source->count;
-    source->link_count = 0;
-    for (size_t i = 0; i < source->count; i += step) {
-        if (!load_links(source, &source->shards[i], step)) {
-            source->link_count = old_count;
-            return false;
-        }
+    struct migration *migration = source->migration;
+    struct link_list lists[SHARDS_MAX] = {0};
+    size_t count = 0;
+    bool is_loaded = true;
+    for (size_t i = 0; i < migration->layout.count && is_loaded; i++) {
+        struct target *target = migration_target(migration, i);
+        is_loaded =
+            target_list(target, false, &lists[i].at, &lists[i].count) || migrate_fail_at(target);
+        count += lists[i].count;
     }
-    return !source->is_paired || find_cut_over_shards(source);
+    if (is_loaded) {
+        source->link_count = source->foreign_count = count;
+        is_loaded = find_cut_over_shards(source, lists);
+    }
+    for (size_t i = 0; i < source->count && is_loaded; i++) {
+        take_links(source, &source->shards[i], lists);
+    }
+    for (size_t i = 0; i < SHARDS_MAX; i++) {
+        free(lists[i].at);
+    }
+    return is_loaded;
 }
 
-/* Uses the first of the URL's servers that responds. */
-static void choose_server(struct source *source)
-{
-    const struct address_list *servers = &source->migration->url.servers;
-    struct shard *shard = &source->shards[0];
-    for (size_t i = 1; i < servers->count && !reach(shard) && !shard->channel.is_refused; i++) {
-        memcpy(shard->address, servers->at[i].address, sizeof shard->address);
-    }
-}
+/* ---- running a mode ---- */
 
 static bool open_source(struct source *source)
 {
     struct response info = {0};
-    choose_server(source);
     if (!shard_demand(&source->shards[0], WORDS("INFO"), &info)) {
         return false;
     }
@@ -386,19 +406,12 @@ static bool open_source(struct source *source)
         return migrate_fail("only a kvapp cluster or a Redis Cluster can have several addresses; "
                             "specify only the primary");
     }
-    if (source->is_cluster && !discover(source, &source->shards[0])) {
+    if ((source->is_cluster || source->is_kvapp) && !source_rediscover(source)) {
         return shard_fail(&source->shards[0]);
     }
     /* A rollback may be needed because the cluster is down. */
-    if (source->migration->mode == MIGRATE_ROLL_BACK) {
-        return true;
-    }
-    if (source->is_kvapp && sharded_source_shows_in(info.text)) {
-        return sharded_source_refuse(source);
-    }
-    /* The first request also reveals whether the cluster has shards. */
-    return source_load_links(source) && (source->migration->target.shard_count == 0 ||
-                                         (pairs_open(source) && source_load_links(source)));
+    return source->migration->mode == MIGRATE_ROLL_BACK ||
+           (migration_find_shards(source->migration) && source_load_links(source));
 }
 
 /* --verify copies nothing, and a rollback must work while the cluster is down. */
@@ -429,6 +442,8 @@ bool migrate_redis(struct migration *migration)
     source.unstored.accepted = options_string(migration->options, OPTION_SKIP);
     source.uses_scan = options_number(migration->options, OPTION_SCAN) != 0;
     source.shards[0] = shard_of(migration, migration->url.address, REDIS_LINK);
+    source.shards[0].servers = source.seeds = migration->url.servers;
+    layout_set(&source.layout, NULL);
     bool has_taken_over = false;
     const bool succeeded = (migration->mode != MIGRATE_FOLLOW || migration->replaces ||
                             site_fence_after_takeover(&source, &has_taken_over)) &&
@@ -436,43 +451,4 @@ bool migrate_redis(struct migration *migration)
                                                modes[migration->mode](&source)));
     source_close(&source);
     return succeeded;
-}
-
-/* ---- a source with shards ---- */
-
-static const char refusal[] =
-    "the source has shards, or is being split, and a migration would get the keys of only one "
-    "shard. To copy all keys, use `kvapp export` and `kvapp import`, or restore a backup";
-
-bool sharded_source_shows_in(struct slice info)
-{
-    return info_field(info, "shard").size > 0;
-}
-
-bool sharded_source_refuse(struct source *source)
-{
-    struct migration *migration = source->migration;
-    const struct source_link *link = &source->shards[0].link;
-    struct response reply;
-    /* The link may belong to another source, and a broken one must stay broken. */
-    if (migration->mode == MIGRATE_FOLLOW && source_load_links(source) && link->epoch != 0 &&
-        strcmp(link->source, migration->url.shown) == 0 && follow_check_link(link)) {
-        (void)target_note(&migration->target, link, LINK_PHASE_SPLIT, 0, &reply);
-    }
-    return migrate_fail("%s", refusal);
-}
-
-bool sharded_source_check(struct applier *applier, struct channel *channel)
-{
-    struct response reply;
-    if (!channel_call(channel, WORDS("INFO", "cluster"), &reply)) {
-        return false;
-    }
-    if (!sharded_source_shows_in(reply.text)) {
-        return true;
-    }
-    if (applier_drain(applier)) {
-        (void)target_note(applier->target, applier->link, LINK_PHASE_SPLIT, 0, &reply);
-    }
-    return applier_fail(applier, "%s", refusal);
 }

@@ -8,42 +8,52 @@
 #include "tools/migrate/hand_over.h"
 #include "tools/migrate/loss_list.h"
 
-#define REDIS_LINK "redis" /* of a source with one primary */
+#define REDIS_LINK "redis" /* of a source with one primary, or of shard 0 of a kvapp source */
 
 enum { TOKEN_SIZE = 24, RUN_ID_SIZE = 41 };
+enum { SPLITS_LEVEL = 12 }; /* A side that is split during a migration needs this feature level. */
 
 /* How a primary's writes were blocked (fence.c), from the least to the most durable way. */
 enum fence { FENCE_NONE, FENCE_BY_PAUSE, FENCE_BY_SETTING, FENCE_BY_SAVED_SETTING, FENCE_BY_LINK };
 
-/* A primary. A source without cluster mode has one. */
+/* A primary, or a shard of a kvapp source. */
 struct shard {
     char address[ADDRESS_SIZE_MAX];
-    struct channel channel;      /* for ordinary commands; opened on demand */
-    struct source_link link;     /* Its epoch is 0 if the cluster does not follow the shard. */
+    struct address_list servers; /* all that have its stream; for Redis, only `address` */
+    bool is_kvapp;
+    struct channel channel; /* for ordinary commands; opened on demand */
+    /* What all of the cluster's shards have of its link. The epoch is 0 if any lacks it. */
+    struct source_link link;
+    struct link_part parts[SHARDS_MAX];
+    bool awaits_link;            /* Its parent's link has not come to the split yet: link_slots.c */
     char last_token[TOKEN_SIZE]; /* --scan: published when writes were paused; may be empty */
     struct buf replicas;         /* their addresses, cached from the first non-empty listing */
     enum fence fence;
     bool is_fenced_in_file;   /* by fence_raise_for_restart */
     char run_id[RUN_ID_SIZE]; /* the primary's run_id when it was fenced */
-    /* With shards: */
-    bool is_cut_over; /* An unfinished cut-over has already removed this link. */
-    bool may_replace; /* Its shard has no keys that must be kept. */
 };
 
 struct source {
     struct migration *migration;
     bool is_cluster;        /* a Redis Cluster */
-    bool is_kvapp;          /* another kvapp cluster, which counts as one primary */
-    bool is_paired;         /* The cluster has a shard for each primary: pairs.c */
+    bool is_kvapp;          /* another kvapp cluster */
     bool moves_etcd;        /* The cut-over includes the etcd keyspace of that cluster: site.c */
     bool uses_scan;         /* --scan */
     uint64_t major_version; /* of Redis, or the one that the source claims to be */
     uint64_t minor_version;
     bool ignores_zero_scores; /* in FT.SUGADD, as Redis before 8.10 does */
-    struct shard *shards;     /* ordered by their first slot */
+    struct shard *shards;     /* ordered by their first slot, or by their number in kvapp */
     size_t count;
-    size_t link_count;     /* of all Redis links, including those that match no shard */
-    size_t cut_over_count; /* of the shards that are cut over */
+    struct layout layout;
+    struct shard_directory *directory; /* NULL unless the source is kvapp with shards */
+    struct address_list seeds;         /* the servers of the URL */
+
+    size_t link_count;    /* of the Redis links in all of the cluster's shards */
+    size_t foreign_count; /* of those that match no primary */
+    /* Sets of the cluster's shards that have no links, although others do: */
+    unsigned cut_over_shards; /* An unfinished cut-over has removed them. */
+    unsigned unlinked_shards; /* the others */
+    bool has_started;         /* This command has created the links, and must not do it again. */
 
     /* What the steps of a cut-over or a rollback have found: */
     bool has_way_back;      /* Nothing is known to prevent a rollback: one_way.c */
@@ -64,26 +74,23 @@ struct channel source_channel(const struct migration *migration, uint32_t timeou
 /* Returns a primary without a connection, whose link has this name. */
 struct shard shard_of(const struct migration *migration, const char *address, const char *name);
 
-/* Returns the cluster, or its shard that gets this primary's keys. */
-static inline struct target *source_target(const struct source *source, const struct shard *shard)
+/* Opens a channel. A kvapp server then answers only for its own shard, at any port. */
+bool source_connect(struct channel *channel, const char *address, bool is_kvapp);
+
+/* Whether this shard of the cluster should have the links. */
+static inline bool source_is_followed_by(const struct source *source, size_t target)
 {
-    return migration_target(source->migration,
-                            source->is_paired ? (size_t)(shard - source->shards) : 0);
+    return (source->cut_over_shards & SHARD_BIT(target)) == 0;
 }
 
-static inline size_t source_target_count(const struct source *source)
-{
-    return source->is_paired ? source->count : 1;
-}
-
-/* Counts the primaries that have a link. If source->link_count is higher, others are foreign. */
-size_t source_linked_count(const struct source *source);
+/* Merges the link of one of the cluster's shards into shard->link. Call it for each, in order. */
+void shard_take_part(struct shard *shard, size_t target, const struct source_link *link);
 
 /* Frees the primaries. */
 void source_close(struct source *source);
 
-/* Refreshes the list of primaries of a Redis Cluster. Prints nothing. */
-bool source_rediscover(struct source *source);
+/* Connects to one of the primary's servers, unless the channel is up. Prints nothing. */
+bool shard_reach(struct shard *shard);
 
 /* Returns why kvapp cannot store a key with this name and database, or NULL. */
 const char *source_key_problem(struct slice name, uint64_t database);
@@ -171,22 +178,37 @@ bool source_compare_functions(struct source *source, struct losses *losses);
 /* verify.c: compares the keys again that have a stored loss. */
 bool source_recheck_keys(struct source *source);
 
-/* ---- a source with shards ---- */
+/* ---- primaries.c ---- */
 
-/*
- * Refuses a kvapp source with shards, because each of its servers has only the keys of one shard.
- * A first split counts from its beginning. The link gets LINK_PHASE_SPLIT for `health`.
- */
+#define MOVED_SLOT_REMEDY "When the resharding has finished, start again with --replace."
 
-/* Whether a kvapp server with this reply to INFO belongs to a shard. */
-bool sharded_source_shows_in(struct slice info);
+struct link_name {
+    char text[32];
+};
 
-/* Prints the refusal, and returns false. */
-bool sharded_source_refuse(struct source *source);
+/* Returns the name of the link of a kvapp source's shard. */
+struct link_name source_link_name(unsigned shard);
 
-/* While following: asks the source, and ends the applier if it has shards. Also returns false if
- * the channel fails. */
-bool sharded_source_check(struct applier *applier, struct channel *channel);
+/* Returns the client addresses of a shard's data members. */
+struct address_list source_list_servers(const struct shard_row *row);
+
+/* Asks a kvapp server, as channel_read_directory does. Refuses shards that cannot be followed. */
+bool source_ask_server(struct channel *server, unsigned *ret_shard,
+                       struct shard_directory **ret_directory);
+
+/* Finds the primaries of a Redis Cluster, or the shards of a kvapp source, by asking any known
+ * server. Prints nothing, and leaves the reason of a failure in the first primary's channel. */
+bool source_rediscover(struct source *source);
+
+/* Checks that no slot has moved since source_rediscover, or since a Redis Cluster's links were
+ * created, and that none is moving. Prints why it fails. */
+bool source_check_slots(struct source *source);
+
+/* For --check: warns if the cluster's shards divide the source's transactions. */
+void source_warn_of_division(const struct source *source);
+
+/* Returns the value of LINK_RECORD_SLOTS. */
+struct decimal source_digest_slots(const struct source *source);
 
 /* ---- cycles ---- */
 
@@ -297,32 +319,10 @@ enum way_back {
 /* Prints the reason on failure. */
 bool source_find_way_back(struct source *source, bool uses_scan, enum way_back *ret_way);
 
-/* ---- pairs.c ---- */
+/* ---- followers.c ---- */
 
-/* Refuses any source but a Redis Cluster. */
-bool pairs_check_source(const struct source *source);
-
-/* Connects to all shards, checks the slots, and sets source->is_paired. */
-bool pairs_open(struct source *source);
-
-/* Checks that each primary has the slots of its shard, and that none is moving. */
-bool pairs_check_slots(struct source *source);
-
-/* Checks that no slot of the map has moved since pairs_open. */
-bool pairs_check_unmoved(const struct source *source, const struct slot_map *map);
-
-/* ---- following ---- */
-
-/*
- * Follows the primaries of a Redis Cluster into the shards of a sharded cluster (pairs.c). No two
- * links share a keyspace, so a full sync, a failover or an outage affects only its own pair. Each
- * follower has a thread. The calling thread watches the source's slots: it tells a follower of a
- * new primary, and stops all if a slot moves.
- */
-
-/* The links must exist, except those that are cut over. Returns LINK_REMOVED only if all are
- * gone. */
-enum link_end pair_followers_run(struct source *source);
+/* Follows all links until one ends. `is_clear`: The cluster has no keys of any link. */
+enum link_end followers_run(struct source *source, bool may_replace, bool is_clear);
 
 /* ---- site.c ---- */
 

@@ -1,7 +1,7 @@
 /*
  * Turns the replication stream into transactions for the applier. Many commands share a
- * transaction, and a MULTI of the source is never split. Most commands are passed on byte for byte.
- * Those on dirty keys are skipped: dirty_keys.h.
+ * transaction, and a MULTI of the source is divided only among shards. Most commands are passed on
+ * byte for byte. Those on dirty keys are skipped: dirty_keys.h.
  */
 #include "tools/migrate/from_redis/follower.h"
 
@@ -39,34 +39,20 @@ static bool filter_publish(struct follower *, struct response arguments)
 
 static bool filter_function(struct follower *follower, struct response)
 {
-    return follow_is_first(&follower->base);
+    return !follower->base.is_secondary;
 }
 
-static bool filter_flush(struct follower *follower, struct response)
+static bool filter_flush_all(struct follower *follower, struct response)
 {
-    if (follower->base.group != NULL) {
-        migrate_say("%s was flushed, so all shards are copied again", follower->base.name);
-        return applier_end(&follower->base.applier, LINK_NEEDS_COPY);
-    }
-    return true;
-}
-
-static bool filter_flush_all(struct follower *follower, struct response arguments)
-{
-    if (follower->base.group == NULL && !follower->source->is_paired) {
+    if (follower->source->count == 1) {
         loss_writer_reset(&follower->writer);
     }
-    return filter_flush(follower, arguments);
+    return true;
 }
 
 /* The old shard's DEL could be applied after the new shard's RESTORE. */
 static bool refuse_resharding(struct follower *follower, struct response)
 {
-    if (follower->source->is_paired) {
-        return applier_fail(&follower->base.applier,
-                            "the Redis Cluster is moving a slot to %s. " MOVED_SLOT_REMEDY,
-                            follower->base.name);
-    }
     return applier_fail(&follower->base.applier,
                         "the Redis Cluster is moving slots; start again with "
                         "--replace when it has finished");
@@ -226,7 +212,6 @@ static const struct {
     {NAME("publish"), filter_publish},
     {NAME("function"), filter_function},
     {NAME("flushall"), filter_flush_all},
-    {NAME("flushdb"), filter_flush},
     {NAME("restore-asking"), refuse_resharding},
     {NAME("msetex"), filter_msetex},
     {NAME("lset"), wrap_index},
@@ -266,7 +251,7 @@ static void add_index_change(struct follower *follower, struct response request,
     }
     struct slice rest = buf_slice(&list);
     for (struct index_command command;
-         follower_copies_indexes(follower) && index_list_next(&rest, &command);) {
+         !follower->base.is_secondary && index_list_next(&rest, &command);) {
         (void)index_copy_add(&follower->writer, command);
     }
     buf_done(&list);
@@ -295,28 +280,136 @@ static bool passes(struct follower *follower, struct response command)
     return true;
 }
 
-/* Adds one command, or a whole MULTI. kvapp sends JSON values, which need no copy. */
+/* ---- shards ---- */
+
+static bool has_shards(const struct follower *follower)
+{
+    return follower->migration->layout.count > 1;
+}
+
+/* Returns why only a full sync can have the effect of this command, or NULL. */
+static const char *find_obstacle(const struct follower *follower, struct response command)
+{
+    const struct slice name = response_next(&command).text;
+    if (follower->swept != 0 &&
+        (slice_is_word(name, "flushall") ||
+         (slice_is_word(name, "flushdb") && follower->position.database == 0))) {
+        return "it was flushed";
+    }
+    if (!has_shards(follower) && follower->swept == 0) {
+        return NULL;
+    }
+    const struct slice first = response_next(&command).text;
+    const struct slice second = response_next(&command).text;
+    if (slice_is_word(name, "swapdb") &&
+        (slice_is_word(first, "0") || slice_is_word(second, "0"))) {
+        return "it has swapped database 0";
+    }
+    const bool drops_documents =
+        second.size == 0
+            ? slice_is_one_of(name, "ft.drop _ft.drop ft._dropifx _ft._dropifx")
+            : index_copy_takes(name) && slice_is_word(second, "dd") && command.text.size == 0;
+    return has_shards(follower) && drops_documents ? "it has dropped an index with its documents"
+                                                   : NULL;
+}
+
+/* kvapp sends JSON values, which need no copy. */
+static bool add_command(struct follower *follower, struct slice bytes, struct response command,
+                        bool spans_shards)
+{
+    struct response arguments = command;
+    const bool is_json = !follower->source->is_kvapp &&
+                         slice_starts_with_word(response_next(&arguments).text, "json.");
+    const enum command_fate fate =
+        dirty_keys_take(&follower->keys, command, !is_json && !spans_shards, &follower->position);
+    if (fate == COMMAND_NEEDS_SYNC) {
+        return follower_demand_sync(follower, "SWAPDB or FUNCTION preceded an interruption");
+    }
+    if (fate == COMMAND_REPEATED && passes(follower, command)) {
+        buf_append_slice(applier_add_in(&follower->base.applier, follower->position.database),
+                         bytes);
+    }
+    return true;
+}
+
+/* Adds a DEL, an MSET or the like as one command for each key. */
+static bool add_each_key(struct follower *follower, const char *name, int64_t step,
+                         struct response arguments)
+{
+    struct buf request = {0};
+    bool is_added = true;
+    while (is_added && arguments.text.size > 0) {
+        struct response command;
+        buf_clear(&request);
+        request_begin(&request, (size_t)(1 + step));
+        request_add(&request, slice_of_string(name));
+        for (int64_t i = 0; i < step; i++) {
+            request_add(&request, response_next(&arguments).text);
+        }
+        CHECK(response_decode(&(struct slice){request.data, request.size}, &command) == 0);
+        is_added = add_command(follower, buf_slice(&request), command, false);
+    }
+    buf_done(&request);
+    return is_added;
+}
+
+static bool add_divided(struct follower *follower, struct slice bytes, struct response command)
+{
+    struct request_keys keys;
+    uint64_t database = follower->position.database;
+    if ((!has_shards(follower) && !follower->base.is_secondary) ||
+        !request_keys_find(&follower->words, command, database, &keys) ||
+        key_places_count(&keys.places) == 0) {
+        return add_command(follower, bytes, command, false);
+    }
+    const struct slice first = request_key_at(&keys, 0, &database);
+    if (follower_loses_key(follower, database, first)) {
+        return true;
+    }
+    const unsigned shards = layout_shards_of(&follower->migration->layout, &keys);
+    const bool spans = (shards & (shards - 1)) != 0;
+    struct response arguments = command;
+    const struct slice name = response_next(&arguments).text;
+    if (spans && slice_is_one_of(name, "del unlink")) {
+        return add_each_key(follower, "DEL", 1, arguments);
+    }
+    if (spans && slice_is_one_of(name, "mset msetnx")) {
+        return add_each_key(follower, "SET", 2, arguments);
+    }
+    /* The patterns of SORT may read any key. */
+    return add_command(follower, bytes, command,
+                       spans || (has_shards(follower) && slice_is_word(name, "sort")));
+}
+
+/* Returns the skipped shards whose position the stream has just reached. */
+static unsigned find_arrivals(const struct follower *follower)
+{
+    unsigned shards = 0;
+    for (unsigned shard = 0; follower->base.applier.skipped >> shard != 0; shard++) {
+        shards |= follower->position.offset == follower->offsets[shard] ? SHARD_BIT(shard) : 0;
+    }
+    return shards & follower->base.applier.skipped;
+}
+
+/* ---- transactions ---- */
+
+/* Adds one command, or a whole MULTI. */
 static bool add_unit(struct follower *follower, struct slice unit)
 {
-    struct applier *applier = &follower->base.applier;
     const uint64_t marked_count = follower->keys.marked_count;
     struct response command;
     follower->position.offset += unit.size;
     for (const uint8_t *begin = unit.data; response_decode(&unit, &command) == 0;
          begin = unit.data) {
-        const enum command_fate fate =
-            follower->source->is_kvapp
-                ? COMMAND_REPEATED
-                : dirty_keys_take(&follower->keys, command, &follower->position);
-        if (fate == COMMAND_NEEDS_SYNC) {
-            return follower_demand_sync(follower, "SWAPDB or FUNCTION preceded an interruption");
+        const char *obstacle = find_obstacle(follower, command);
+        if (obstacle != NULL) {
+            return follower_demand_sync(follower, obstacle);
         }
-        if (fate == COMMAND_REPEATED && passes(follower, command)) {
-            buf_append(applier_add_in(applier, follower->position.database), begin,
-                       (size_t)(unit.data - begin));
+        if (!add_divided(follower, slice_of(begin, (size_t)(unit.data - begin)), command)) {
+            return false;
         }
     }
-    applier->work += MODULE_WORK * (follower->keys.marked_count - marked_count);
+    follower->base.applier.work += MODULE_WORK * (follower->keys.marked_count - marked_count);
     return true;
 }
 
@@ -329,7 +422,14 @@ static bool submit(struct follower *follower)
     loss_writer_flush(&follower->writer);
     position_format(&follower->position, position);
     follower->submitted = follower->position;
-    return applier_submit(&follower->base.applier, position);
+    const bool is_submitted = applier_submit(&follower->base.applier, position);
+    follower->base.applier.skipped &= ~find_arrivals(follower);
+    return is_submitted;
+}
+
+static bool submit_any(struct follower *follower)
+{
+    return follower->position.offset == follower->submitted.offset || submit(follower);
 }
 
 /* Adds the complete units of `input`, and submits the transactions that are full. */
@@ -347,15 +447,20 @@ static bool add_units(struct follower *follower)
         const struct slice name = response_next(&command).text;
         is_in_multi = is_in_multi ? !slice_is_word(name, "exec") : slice_is_word(name, "multi");
         /* SKIPINITIALSCAN excludes only the keys that earlier transactions have written. */
-        if (follower->position.offset > follower->submitted.offset &&
-            changes_index(name, command) && !submit(follower)) {
+        if (changes_index(name, command) && !submit_any(follower)) {
             return false;
+        }
+        unsigned child;
+        char start[LINK_TEXT_SIZE];
+        if (slice_is_word(name, "ping") &&
+            follower_finds_split(follower, response_next(&command).text, &child, start)) {
+            return submit_any(follower) && follower_branch(follower, child, start);
         }
         if (is_in_multi) {
             continue;
         }
         if (!add_unit(follower, slice_of(unit, (size_t)(rest.data - unit))) ||
-            (applier_is_full(applier) && !submit(follower))) {
+            ((applier_is_full(applier) || find_arrivals(follower) != 0) && !submit(follower))) {
             return false;
         }
         unit = rest.data;
@@ -372,9 +477,7 @@ bool follower_apply_stream(struct follower *follower)
     if (follower->input.bytes.size == 0) {
         return true;
     }
-    const bool is_applied =
-        add_units(follower) &&
-        (follower->position.offset == follower->submitted.offset || submit(follower));
+    const bool is_applied = add_units(follower) && submit_any(follower);
     buf_consume(&follower->input.bytes, (size_t)(follower->submitted.offset - begin));
     if (!is_applied) {
         applier_discard(&follower->base.applier);

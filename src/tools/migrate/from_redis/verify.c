@@ -32,6 +32,7 @@ struct verification {
     struct scan scan;
     struct source *source;
     struct shard *shard;
+    struct target *target;
     struct loss_list losses; /* of its link */
     struct suspect *suspects;
     size_t suspect_count;
@@ -49,8 +50,7 @@ static bool select_database(struct verification *verification, struct channel *c
 static bool read_states(struct verification *verification, enum reading reading)
 {
     struct channel *channel =
-        reading == AT_CLUSTER ? &source_target(verification->source, verification->shard)->channel
-                              : &verification->shard->channel;
+        reading == AT_CLUSTER ? &verification->target->channel : &verification->shard->channel;
     const uint64_t now_ms = io_wall_ms(channel->io);
     bool is_read = select_database(verification, channel);
     for (size_t i = 0; i < verification->suspect_count; i++) {
@@ -62,6 +62,7 @@ static bool read_states(struct verification *verification, enum reading reading)
     return is_read || migrate_fail("%s", channel->error);
 }
 
+/* A key that a split has moved meanwhile is no difference, and source_verify fails for it. */
 static void drop_equal(struct verification *verification)
 {
     size_t kept = 0;
@@ -69,7 +70,8 @@ static void drop_equal(struct verification *verification)
         const struct key_state *states = verification->suspects[i].states;
         const bool is_equal = states[AT_SOURCE].kind != KEY_UNREADABLE &&
                               key_states_equal(&states[AT_SOURCE], &states[AT_CLUSTER]);
-        if (!is_equal && states[AT_SOURCE].kind != KEY_OF_OTHER_SHARD) {
+        if (!is_equal && states[AT_SOURCE].kind != KEY_OF_OTHER_SHARD &&
+            states[AT_CLUSTER].kind != KEY_OF_OTHER_SHARD) {
             verification->suspects[kept++] = verification->suspects[i];
         }
     }
@@ -145,22 +147,43 @@ static bool compare_suspects(struct verification *verification)
     return true;
 }
 
+/* Takes the keys that both the current primary and the current shard should have. */
 static void suspect_all(struct verification *verification, struct response keys)
 {
+    const struct source *source = verification->source;
+    const uint64_t database = strtoull(verification->scan.database, NULL, 10);
     free(verification->suspects);
     verification->suspects = memory_new((size_t)keys.number + 1, sizeof *verification->suspects);
     verification->suspect_count = 0;
     while (keys.text.size > 0) {
-        verification->suspects[verification->suspect_count++].key = response_next(&keys).text;
+        const struct slice key = response_next(&keys).text;
+        const bool is_at_source =
+            verification->scan.channel == &verification->shard->channel ||
+            layout_owner(&source->layout, database, key) == verification->shard - source->shards;
+        if (is_at_source && layout_owner(&source->migration->layout, database, key) ==
+                                verification->target->shard) {
+            verification->suspects[verification->suspect_count++].key = key;
+        }
     }
+}
+
+static bool compare_keys(struct verification *verification, struct response keys)
+{
+    struct migration *migration = verification->source->migration;
+    bool is_compared = true;
+    for (size_t i = 0; i < migration->layout.count && is_compared; i++) {
+        verification->target = migration_target(migration, i);
+        suspect_all(verification, keys);
+        is_compared = compare_suspects(verification);
+    }
+    return is_compared;
 }
 
 static bool on_source_page(struct scan *scan, struct response keys)
 {
     struct verification *verification = CONTAINER_OF(scan, struct verification, scan);
-    suspect_all(verification, keys);
-    verification->key_count += verification->suspect_count;
-    return compare_suspects(verification);
+    verification->key_count += (uint64_t)keys.number;
+    return compare_keys(verification, keys);
 }
 
 /* The source's keys were compared already, so only those that it lacks are suspect. */
@@ -171,7 +194,7 @@ static bool on_cluster_page(struct scan *scan, struct response keys)
     struct response reply;
     size_t kept = 0;
     suspect_all(verification, keys);
-    if (!select_database(verification, channel)) {
+    if (verification->suspect_count > 0 && !select_database(verification, channel)) {
         return shard_fail(verification->shard);
     }
     for (size_t i = 0; i < verification->suspect_count; i++) {
@@ -194,20 +217,23 @@ static bool verify_shard(struct verification *verification)
     struct shard *shard = verification->shard;
     struct response reply;
     if (!shard_call(shard, WORDS("PING"), &reply) ||
-        (shard->link.epoch != 0 && !shard_await_all(verification->source, shard))) {
+        ((shard->link.epoch != 0 || shard->awaits_link) &&
+         !shard_await_all(verification->source, shard))) {
         return false;
     }
     verification->scan = (struct scan){.channel = &shard->channel,
                                        .on_page = on_source_page,
                                        .is_kvapp = verification->source->is_kvapp};
-    if (!scan_all(&verification->scan)) {
-        return false;
+    struct migration *migration = verification->source->migration;
+    bool is_scanned = scan_all(&verification->scan);
+    for (size_t i = 0; i < migration->layout.count && is_scanned; i++) {
+        verification->target = migration_target(migration, i);
+        verification->scan = (struct scan){.channel = &verification->target->channel,
+                                           .on_page = on_cluster_page,
+                                           .is_kvapp = true};
+        is_scanned = scan_all(&verification->scan);
     }
-    verification->scan =
-        (struct scan){.channel = &source_target(verification->source, shard)->channel,
-                      .on_page = on_cluster_page,
-                      .is_kvapp = true};
-    return scan_all(&verification->scan);
+    return is_scanned;
 }
 
 /* Replaces the losses of each link's keys with those that `compare` finds. */
@@ -218,7 +244,7 @@ static bool visit_shards(struct verification *verification,
     bool is_complete = true;
     for (size_t i = 0; i < source->count && is_complete; i++) {
         struct shard *shard = &source->shards[i];
-        struct target *target = source_target(source, shard);
+        struct target *target = &source->migration->target;
         verification->shard = shard;
         is_complete =
             (loss_list_open(&verification->losses, source->migration, target, shard->link.name) ||
@@ -234,7 +260,9 @@ bool source_verify(struct source *source)
 {
     struct verification verification = {.source = source};
     size_t loss_count = 0;
-    if (!visit_shards(&verification, verify_shard) || !source_compare_definitions(source) ||
+    if (!visit_shards(&verification, verify_shard) ||
+        (source->is_kvapp && !source_check_slots(source)) ||
+        !migration_check_unsplit(source->migration) || !source_compare_definitions(source) ||
         !source_compare_users(source, true) || !source_compare_settings(source)) {
         return false;
     }
@@ -247,11 +275,11 @@ bool source_verify(struct source *source)
 
 /* ---- stored losses ---- */
 
-/* A loss does not name its database. A Redis Cluster, or a smaller source, refuses SELECT. */
+/* A loss does not name its database. A shard, or a smaller source, refuses SELECT. */
 static bool recheck_in_all_databases(struct verification *verification, struct response keys)
 {
-    const bool has_all = source_target(verification->source, verification->shard)->shard == 0;
-    for (unsigned database = 0; database < (has_all ? DATABASES : 1); database++) {
+    verification->scan.channel = &verification->shard->channel;
+    for (unsigned database = 0; database < DATABASES; database++) {
         struct response reply;
         (void)snprintf(verification->scan.database, sizeof verification->scan.database, "%u",
                        database);
@@ -262,8 +290,7 @@ static bool recheck_in_all_databases(struct verification *verification, struct r
         if (reply.type == '-' && database > 0) {
             break;
         }
-        suspect_all(verification, keys);
-        if (!compare_suspects(verification)) {
+        if (!compare_keys(verification, keys)) {
             return false;
         }
     }

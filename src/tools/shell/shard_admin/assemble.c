@@ -353,8 +353,7 @@ static enum exit_status send_pins(struct assembling *assembling, const struct op
     return status == 0 ? exit_status : fail_at(cli, 0, status);
 }
 
-static enum exit_status run(struct assembling *assembling, const uint8_t *owners,
-                            const struct options *options)
+static enum exit_status run(struct assembling *assembling, const struct options *options)
 {
     const bool is_forced = options_number(options, OPTION_FORCE) != 0;
     struct prng chance;
@@ -366,7 +365,7 @@ static enum exit_status run(struct assembling *assembling, const uint8_t *owners
     }
     enum exit_status exit_status = describe_all(assembling);
     if (exit_status == EXIT_DONE && !shard_assembly_plan(assembling->candidates, assembling->count,
-                                                         owners, &chance, &assembling->plan)) {
+                                                         NULL, &chance, &assembling->plan)) {
         return output_refuse(&assembling->cli->output, "%s", assembling->plan.error);
     }
     exit_status = exit_status != EXIT_DONE || is_forced ? exit_status : check_losses(assembling);
@@ -379,12 +378,11 @@ static enum exit_status run(struct assembling *assembling, const uint8_t *owners
     return exit_status;
 }
 
-enum exit_status shards_assemble(struct cli *cli, const uint8_t *owners,
-                                 const struct options *options)
+enum exit_status shards_assemble(struct cli *cli, const struct options *options)
 {
     struct assembling *assembling = memory_new(1, sizeof *assembling);
     assembling->cli = cli;
-    const enum exit_status exit_status = run(assembling, owners, options);
+    const enum exit_status exit_status = run(assembling, options);
     for (size_t i = 0; i < assembling->count; i++) {
         free(assembling->candidates[i].report.directory);
     }

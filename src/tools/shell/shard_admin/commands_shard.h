@@ -32,10 +32,9 @@ enum exit_status shard_check_admit_split(struct cli *cli, struct kvapp_client *p
 
 /* ---- assemble.c ---- */
 
-/* Gives each new or restored shard its slots, and waits until it serves them. `owners` has the
- * shard of each slot, or is NULL for equal ranges. `options` has --force and the prefix rules. */
-enum exit_status shards_assemble(struct cli *cli, const uint8_t *owners,
-                                 const struct options *options);
+/* Gives each new or restored shard its slots, and waits until it serves them. `options` has --force
+ * and the prefix rules. */
+enum exit_status shards_assemble(struct cli *cli, const struct options *options);
 
 /* Asks a cluster for its report, cluster id and members. The caller frees the directory. */
 int shards_describe(struct kvapp_client *client, struct shard_candidate *candidate);

@@ -71,6 +71,7 @@ static const struct row {
     enum scope scope;
     enum changes changes;
     bool is_of_database; /* The row applies only in database 0. */
+    bool needs_first; /* If shard 0 fails, the others are skipped. It has a migration's losses. */
     enum scope (*choose)(const struct cli *cli, const struct cli_call *call); /* replaces `scope` */
     /* With SCOPE_EACH: prints one text for all shards, instead of a section for each. */
     enum exit_status (*summarize)(struct cli *cli, const struct cli_call *call);
@@ -93,7 +94,7 @@ static const struct row {
     {"failover", .scope = SCOPE_CHOSEN, .changes = CHANGES_CLUSTER},
     {"kv.follow", "abandon", .scope = SCOPE_EACH, .changes = CHANGES_CLUSTER},
     {"kv.follow", "release", .scope = SCOPE_EACH, .changes = CHANGES_CLUSTER},
-    {"kv.follow", "stop", .scope = SCOPE_EACH, .changes = CHANGES_CLUSTER},
+    {"kv.follow", "stop", .scope = SCOPE_EACH, .changes = CHANGES_CLUSTER, .needs_first = true},
     {"kv.follow", .scope = SCOPE_CHOSEN, .changes = CHANGES_CLUSTER},
     {"kv.following", .scope = SCOPE_EACH},
     {"kv.losses", .scope = SCOPE_EACH},
@@ -487,7 +488,8 @@ enum exit_status each_shard_run(struct cli *cli, const struct cli_call *call)
     uint32_t failed = 0;
     size_t missed = 0;
     cli->shards.is_one_of_all = true;
-    for (unsigned shard = 0; shard < count; shard++) {
+    const bool needs_first = row_of(cli, call)->needs_first;
+    for (unsigned shard = 0; shard < count && !(needs_first && (failed & 1) != 0); shard++) {
         output->has_missed = false;
         const enum exit_status exit_status = cli_is_interrupted(cli) ? EXIT_NO_ANSWER
                                              : output->json ? run_as_json(cli, shard, call, array)
