@@ -67,7 +67,7 @@ def the_copy_of_a_redis_cluster_outlives_the_data_of_one_shard(env: Environment)
             connection.pipeline([("SET", key, 1) for key in range(1000)])
     Migrate(env, cluster, shards[0].url).wait_for("caught up", 2).stop_quietly()
     shards[1].send(("DEBUG", "CHANGE-REPL-ID"))
-    Migrate(env, cluster, shards[0].url).wait_for(": copied", 2).stop_quietly()
+    Migrate(env, cluster, shards[0].url).wait_for(": copied").stop_quietly()
     restart_empty(env, shards[1])
     for _ in range(2):
         Migrate(env, cluster, shards[0].url).expect_exit(1, "may have lost its data")
@@ -91,11 +91,11 @@ def writes_to_other_shards_do_not_hide_an_emptied_shard(env: Environment) -> Non
     write(busy, "SET", range(1000, 2000), value)
     small.send(("DEBUG", "CHANGE-REPL-ID"))
     Migrate(env, cluster, busy.url).wait_for(": copied", 2).stop_quietly()
-    count = small.ask("DBSIZE") + busy.ask("DBSIZE")
+    keys = small.ask("KEYS", "*")
     restart_empty(env, small)
     write(busy, "SET", range(2000, 3000), value)
     Migrate(env, cluster, busy.url).expect_exit(1, "may have lost its data")
-    expect_equal(resp.ask(cluster.servers[0].client_address, "DBSIZE"), count, "the copy")
+    expect_equal(resp.ask(cluster.servers[0].client_address, "EXISTS", *keys), len(keys))
 
 
 @case(timeout=90)

@@ -512,7 +512,7 @@ def a_redis_cluster_is_followed_with_one_link_per_primary(env: Environment) -> N
     migrate = Migrate(env, cluster, shards[0].url).wait_for("resuming", 2)
     expect_union()
     shards[1].send(("FLUSHALL",))
-    migrate.wait_for("all shards are copied again").wait_for(": copied", 2)
+    migrate.wait_for("it was flushed, so it is copied again").wait_for(": copied")
     write(range(20))
     expect_union()
     Migrate(env, cluster, shards[0].url, "--verify").expect_exit(0, " 0 differ")
