@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 71d327ff2fff32a21f07fd1d164e9b168df7f484ae4f9ca5980d14e858cceb36
+# Checksum of the chart: d007036d6160a231b167b3c5ff59ae2bb6af8ddb79e899c6a7cdc774c3013213
 # To read the generated password: kubectl exec kvapp-0 -- kvapp config password
 ---
 # Source: kvapp/templates/servers.yaml

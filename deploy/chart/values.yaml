@@ -17,8 +17,8 @@ lostShards: []
 # Omits the job that founds the cluster. Helm runs it only at installation. With `helm template` or
 # Argo CD, set this after the first start, so that servers which lose all volumes found no new one.
 skipFounding: false
-# Omits the job that gives new shards their slots. Set it at installation to migrate from a Redis
-# Cluster, and run `kvapp client shard assemble --like URL` yourself.
+# Omits the job that gives new shards their slots. Set it at installation if you run
+# `kvapp client shard assemble` yourself, for example with pins.
 skipAssemble: false
 
 # One more server, which votes and stores the log but holds no keys in memory. Use it with
