@@ -11,11 +11,15 @@
  */
 #include "shards/internal.h"
 
+#include "base/feature_level.h"
 #include "base/fixed_text.h"
 #include "base/memory.h"
 #include "base/mutation.h"
+#include "store/commands/call.h"
 #include "store/commands/check.h"
+#include "store/encoding/command_iterator.h"
 #include "store/encoding/shard_assembly.h"
+#include "store/records/settings.h"
 #include "store/slots/scope.h"
 
 #include <stdio.h>
@@ -136,6 +140,23 @@ static void submit_shared(struct request request, struct command command)
     submit_own(request, &command);
 }
 
+/* A shard of release 0.8 could copy neither such a setting nor any later change of the users. */
+static bool is_too_new(const struct shard_server *server, const struct command *command)
+{
+    bool has_old_server = false;
+    EACH_LINK (server, link) {
+        has_old_server |= link->state == LINK_UP && link->level < LEVEL_NEWEST_SETTINGS;
+    }
+    struct command_iterator commands = command_iterator_of(command);
+    for (struct command one; has_old_server && command_next(&commands, &one);) {
+        if (one.operation == OPERATION_CALL &&
+            sets_newest_settings(call_row(one.number), reader_of(one.arguments))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void execute(struct shard_server *server, struct change *change, struct slice bytes,
                     uint64_t user)
 {
@@ -148,6 +169,12 @@ static void execute(struct shard_server *server, struct change *change, struct s
     };
     struct command command;
     CHECK(command_decode(bytes, &command) == 0);
+    if (is_too_new(server, &command)) {
+        fail_change(server, change, KV_ERR_REFUSED,
+                    "another shard has a server of kvapp 0.8, which does not know this setting: "
+                    "upgrade all shards, and run `kvapp client upgrade finish` first");
+        return;
+    }
     change->phase = EXECUTING;
     submit_shared(request, command);
 }

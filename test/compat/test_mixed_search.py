@@ -5,7 +5,7 @@ import pathlib
 import released  # puts test/lib into the path
 
 import resp
-from cluster import Environment, Server
+from cluster import CLIENT_OFFSET, DIRECT_OFFSET, Environment, Server
 from indexes import expect_reply, send, succeed
 from sharded_cluster import Shards
 from tap import Skip, expect, expect_equal, run, wait_until
@@ -153,6 +153,33 @@ def shards_share_changes_at_every_stage_of_an_upgrade(env: Environment, release:
         expect(member.status().log_bytes - before < 100_000, "shard 1 copies all synonyms")
         for cluster in shards.clusters:
             cluster.stop()
+
+
+@released.case_with_binary("834378b9", timeout=600)
+def old_shards_get_a_direct_port_only_after_all_are_upgraded(
+        env: Environment, release: str) -> None:
+    shards = Shards(env, 2, 3, witness=True)
+    for server in shards.servers:
+        server.binary = build(release)
+    shards.start()
+
+    def ports() -> list[int]:
+        return sorted(node[1] for row in shards.ask(0, "CLUSTER", "SLOTS") for node in row[2:])
+
+    members = sorted(server.port for server in shards.servers if not server.is_witness)
+    for number in 0, 1:
+        refusal = shards.ask(0, "CONFIG", "SET", "direct-port-offset", 3000)
+        expect(isinstance(refusal, resp.Error) and (number == 0 or b"kvapp 0.8" in refusal),
+               "the setting is not refused", refusal)
+        for server in shards.clusters[number].servers:
+            upgrade(env, server)
+            shards.clusters[number].wait_settled()
+            wait_until(lambda: ports() == [port + CLIENT_OFFSET for port in members], 10,
+                       "old and new servers are listed")
+        shards.succeed("--shard", str(number), "upgrade", "finish")
+    shards.open_direct_port()
+    wait_until(lambda: ports() == [port + DIRECT_OFFSET for port in members], 10,
+               "the direct ports are listed")
 
 
 @released.case_with_binary("834378b9", timeout=600)

@@ -8,6 +8,7 @@
 #include "store/commands/call.h"
 #include "store/kv/etcd_databases.h"
 #include "store/records/follow.h"
+#include "store/records/settings.h"
 #include "store/slots/pin_commands.h"
 #include "store/slots/records.h"
 #include "store/slots/shared_items.h"
@@ -110,7 +111,7 @@ static void take_directory(struct store *store, struct slice bytes, const int64_
     free(given);
 }
 
-static void take_users(struct store *store, struct reader *arguments)
+static void take_users(struct store *store, struct reader *arguments, bool is_too_new)
 {
     int64_t version;
     if (!parse_integer_from(store, reader_sized(arguments), 1, "ERR invalid version", &version)) {
@@ -119,7 +120,8 @@ static void take_users(struct store *store, struct reader *arguments)
     const struct slice after = reader_sized(arguments);
     const struct slice page = reader_sized(arguments);
     const bool is_exact = store->random == SHARED_IS_EXACT;
-    if (!shared_items_page_is_valid(after, page) || (shared_items_is_patch(page) && !is_exact)) {
+    if (is_too_new || !shared_items_page_is_valid(after, page) ||
+        (shared_items_is_patch(page) && !is_exact)) {
         (void)fail(store, "ERR the page is malformed");
         return;
     }
@@ -148,6 +150,9 @@ static void choose_direct_port(struct store *store)
 
 static void execute_shard(struct store *store, struct reader *arguments, struct reply *)
 {
+    /* A leader of release 0.8 logs any page, and its servers reject one with items of level 12. */
+    const bool is_too_new =
+        store->random == 0 && sets_newest_settings(call_row(SHARD_NUMBER), *arguments);
     const struct slice word = reader_sized(arguments);
     const size_t count = reader_count_sized(*arguments);
     const bool merges = slice_is_word(word, "merge") && count == 1;
@@ -156,7 +161,7 @@ static void execute_shard(struct store *store, struct reader *arguments, struct 
         if (parse_integer(store, reader_sized(arguments), &number)) {
             take_directory(store, reader_sized(arguments), &number);
         }
-    } else if (slice_is_word(word, "direct") && count == 0 && store->random != 0) {
+    } else if (slice_is_word(word, "direct") && count == 0 && !is_too_new) {
         choose_direct_port(store);
     } else if (!merges && !(slice_is_word(word, "users") && count == 3)) {
         if (!split_execute(store, word, arguments)) {
@@ -167,7 +172,7 @@ static void execute_shard(struct store *store, struct reader *arguments, struct 
     } else if (merges) {
         take_directory(store, reader_sized(arguments), NULL);
     } else {
-        take_users(store, arguments);
+        take_users(store, arguments, is_too_new);
     }
     CHECK(shard_records_load(&store->map));
 }

@@ -69,8 +69,11 @@ uint32_t setting_level(struct slice name)
 
 uint32_t setting_item_level(struct slice key)
 {
-    const struct slice prefix = slice_of_string(configured_prefix);
-    return setting_level(slice_has_prefix(key, prefix) ? slice_after(key, prefix.size) : key);
+    if (slice_has_prefix(key, slice_of_string(configured_prefix))) {
+        return LEVEL_FLOOR; /* Those servers accept any name. */
+    }
+    /* The other items are the prefix rules and shared functions. */
+    return setting_find(key) == SETTINGS ? LEVEL_PINS : setting_level(key);
 }
 
 /* ---- values ---- */

@@ -857,6 +857,31 @@ static void an_entry_of_the_last_release_cannot_have_a_patch(void **state)
     cluster_free(cluster);
 }
 
+/* Servers of the last release reject that page, so the others must too. */
+static void an_entry_of_the_last_release_cannot_copy_a_newer_setting(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_assembled(1);
+    struct buf arguments = {0};
+    struct page page = {0};
+    buf_put_sized(&arguments, text("direct-port-offset"));
+    buf_put_sized(&arguments, text("3000"));
+    struct command set = command_call(call_row(number_of("kv.config")), 0, buf_slice(&arguments));
+    set.options |= OPTION_SHARED;
+    assert_int_equal(value_of(apply(&cluster->shards[0], set)).kind, VALUE_ERROR);
+    set.last = 1;
+    assert_true(command_level(&set) > LEVEL_SHARDS);
+    assert_int_equal(value_of(apply(&cluster->shards[0], set)).kind, VALUE_OK);
+    fetch(cluster, 0, &page);
+    assert_int_equal(deliver(cluster, 1, &page).kind, VALUE_ERROR);
+    page.is_exact = true;
+    assert_int_equal(deliver(cluster, 1, &page).integer, 1);
+    assert_int_equal(map_of(cluster, 1)->settings[SETTING_DIRECT_PORT_OFFSET].number, 3000);
+    buf_done(&arguments);
+    page_done(&page);
+    cluster_free(cluster);
+}
+
 static void no_damaged_patch_harms_the_state(void **state)
 {
     (void)state;
@@ -916,6 +941,7 @@ int main(void)
         cmocka_unit_test(a_copy_that_a_restore_has_edited_takes_no_patch),
         cmocka_unit_test(a_copy_takes_patches_after_a_placement_in_its_shard),
         cmocka_unit_test(an_entry_of_the_last_release_cannot_have_a_patch),
+        cmocka_unit_test(an_entry_of_the_last_release_cannot_copy_a_newer_setting),
         cmocka_unit_test(no_damaged_patch_harms_the_state),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
