@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: d007036d6160a231b167b3c5ff59ae2bb6af8ddb79e899c6a7cdc774c3013213
+# Checksum of the chart: 5f38aa335a5660fbd8eb31e9cbb319659f797a7cc217300177e882ddf5654246
 # To read the generated password: kubectl exec kvapp-0 -- kvapp config password
 ---
 # Source: kvapp/templates/servers.yaml

@@ -33,6 +33,9 @@ spec:
     - {name: members, port: 8080, targetPort: members, appProtocol: tcp}
     - {name: client, port: 9080, targetPort: client, appProtocol: tcp}
     - {name: http, port: 10080, targetPort: http, appProtocol: {{ include "kvapp.scheme" . }}}
+    {{- if or $count $splits }}
+    - {name: direct, port: 12080, appProtocol: tcp}
+    {{- end }}
 ---
 # One address for clients: any server accepts requests from Redis clients.
 apiVersion: v1
