@@ -58,6 +58,7 @@ enum feature_level {
     LEVEL_ROOM = 12,             /* Members tell each other about indexes and shares of machines. */
     LEVEL_PINS = 12,             /* Prefix rules keep keys in shard 0: pins.h. */
     LEVEL_SHARED_FUNCTIONS = 12, /* Shards share their functions: store/slots/shared_items.h. */
+    LEVEL_SEARCH_STUBS = 12,     /* Shards omit the contents of hits that a page does not need. */
 
     LEVEL_FLOOR = 11, /* that of the last release. No server serves below it: cluster/level.h. */
     LEVEL_NEWEST = 12,

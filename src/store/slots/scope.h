@@ -80,6 +80,7 @@ enum search_step {
     SEARCH_FIRST,
     SEARCH_SCORED, /* The statistics of all shards are an additional last argument. */
     SEARCH_MERGE,  /* Its status is KV_ERR_CONDITION if the server has another definition. */
+    SEARCH_CHOSEN, /* The statistics and a choice of hits are two additional last arguments. */
 };
 
 enum { SEARCH_STEP_SHIFT = 8, SEARCH_PROTOCOL_MASK = (1 << SEARCH_STEP_SHIFT) - 1 };

@@ -186,7 +186,7 @@ static void ask_with_choice(struct driver *driver, struct command command, struc
     struct buf encoded = {0};
     search_step_encode(command, &(struct step_arguments){.choice = choice}, &encoded);
     command_decode_checked(buf_slice(&encoded), &command);
-    assert_int_equal(execute(driver, command, (enum search_step)SEARCH_CHOSEN, NULL, reply), 0);
+    assert_int_equal(execute(driver, command, SEARCH_CHOSEN, NULL, reply), 0);
     assert_true(search_part_decode(buf_slice(reply), ret_part));
     buf_done(&encoded);
 }

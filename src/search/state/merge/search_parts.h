@@ -45,8 +45,6 @@ struct deletion deletion_of(struct slice arguments);
 
 /* ---- steps ---- */
 
-enum { SEARCH_CHOSEN = SEARCH_MERGE + 1, LEVEL_SEARCH_STUBS = 12 };
-
 enum choice_kind {
     CHOICE_ALL,
     CHOICE_GUESS,         /* those that a first page needs, or a few more if they are small */
