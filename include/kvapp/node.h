@@ -152,7 +152,8 @@ struct kvapp_node_options {
      * Requires `cluster`. If the data directory has data, it determines the node id and the cluster
      * id, regardless of the id in `cluster`. If it is empty while the cluster exists, the server
      * joins with a new id and replaces the member that has its address, as soon as all other voters
-     * are healthy.
+     * are healthy. With a `shard` above 0 and KVAPP_FOUNDING_MANUAL, it also joins a split that
+     * names its address.
      */
     bool replace_lost;
     const char *data_dir;        /* ["./data"] */
@@ -309,12 +310,9 @@ struct kvapp_node_options {
      * assemble` has given that shard its slots. See docs/SHARDS.md [false]. */
     bool has_shard;
     uint32_t shard;
-    /* The node's shard is created by `kvapp client shard split`. With an empty data directory, the
-     * node never creates a cluster: it joins the split that names its address, or replaces a lost
-     * member. Requires `replace_lost`, and a `shard` above 0 [false]. */
+    /* Obsolete: the same as KVAPP_FOUNDING_MANUAL [false]. */
     bool await_split;
-    /* The addresses of shard 1, 2 and so on. Without `has_shard`, any value implies
-     * KVAPP_FOUNDING_MANUAL [NULL]. */
+    /* Obsolete: without `has_shard`, any value implies KVAPP_FOUNDING_MANUAL [NULL]. */
     const char *added_shards;
     /* How long the node waits before it accepts that the clocks are more than 90 days ahead of the
      * log [10 minutes]. */

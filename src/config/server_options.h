@@ -86,7 +86,8 @@ SERVER_OPTION(RESTORE_ONTO, "restore-onto", OPTION_TEXT, "HOSTS", GROUP_CLUSTER,
 SERVER_OPTION(REPLACE_LOST, "replace-lost", OPTION_FLAG, NULL, GROUP_CLUSTER,
     .help = "For servers that keep their names but may lose their disks, as in Kubernetes. If the "
             "data directory is empty, the server replaces the member that has its --bind, under a "
-            "new id, as soon as all other members are healthy.")
+            "new id, as soon as all other members are healthy. With --shard and --founding manual, "
+            "it also joins a split that names its --bind.")
 
 SERVER_OPTION(FOUNDING, "founding", OPTION_ENUM, "MODE", GROUP_CLUSTER,
     FIELD(founding), .is_new = true, .choices = "automatic|manual",
@@ -98,16 +99,11 @@ SERVER_OPTION(FOUNDING, "founding", OPTION_ENUM, "MODE", GROUP_CLUSTER,
 
 SERVER_OPTION(AWAIT_SPLIT, "await-split", OPTION_FLAG, NULL, GROUP_CLUSTER,
     .is_new = true,
-    .help = "For the servers of a shard that `kvapp client shard split` creates, instead of "
-            "--join. If the data directory is empty, the server never founds a cluster: it "
-            "joins the split that names its --bind, or replaces a lost member. Needs "
-            "--replace-lost and --shard.")
+    .help = "Obsolete: the same as --founding manual.")
 
 SERVER_OPTION(ADDED_SHARDS, "added-shards", OPTION_MEMBERS, "LIST", GROUP_CLUSTER,
     FIELD(added_shards), .is_new = true,
-    .help = "The addresses of shard 1, 2 and so on, separated by slashes. For a server without "
-            "--shard, this implies --founding manual, because a new cluster would accept the keys "
-            "of those shards.")
+    .help = "Obsolete: without --shard, any list has the effect of --founding manual.")
 
 SHARED_OPTION(WITNESS, "witness", OPTION_FLAG, NULL, GROUP_CLUSTER,
     OWNER_INIT | OWNER_MEMBER | OWNER_SHARD | OWNER_RESTORE,

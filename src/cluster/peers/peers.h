@@ -402,7 +402,7 @@ struct admission {
     uint64_t found_us;             /* It founds no cluster before this time, */
     char caller[ADDRESS_SIZE_MAX]; /* nor after this server with data has called it as a member. */
     struct io_timer wake;
-    /* With --await-split: the latest servers of other shards that have connected. */
+    /* While it awaits a split: the latest servers of other shards that have connected. */
     struct address_list foreign;
     size_t next_caller; /* the position in `foreign` for the next server that connects */
     size_t asked;  /* the server that is asked now: its position in --cluster, then in `foreign` */
