@@ -12,6 +12,8 @@ from timeline import Setup
 
 STEPS = 3
 SHARDS = (0,) * 8 + (2, 3)
+STANDBY = "standby"
+STANDBY_SHARDS = (None, None, None, 0, 2, 3)
 DELAYS_S = (0, 0, 0.2, 0.5, 2)
 NOT_WITH_SHARDS = dict.fromkeys(("report_in_transaction", "searches_in_transactions"),
                                 "shards refuse a search in a transaction")
@@ -35,6 +37,7 @@ class Plan(NamedTuple):
     applications: list[type[Application]]
     steps: list[list[Event]]  # The events of a step overlap. Steps follow each other.
     disasters: list[Event]  # They follow the recovery, one at a time.
+    standby: int | None = None  # the number of shards of a standby site; 0: it has no shards
 
     def all_steps(self) -> list[list[Event]]:
         return self.steps + [[event] for event in self.disasters]
@@ -42,13 +45,15 @@ class Plan(NamedTuple):
     def names(self) -> list[str]:
         return list(dict.fromkeys([application.name for application in self.applications]
                                   + [event.action.name for step in self.all_steps()
-                                     for event in step]))
+                                     for event in step]
+                                  + [STANDBY] * (self.standby is not None)))
 
     def __str__(self) -> str:
         steps = "; ".join(" + ".join(event.action.name for event in step)
                           for step in self.all_steps())
         return (f"seed {self.seed}: {self.setup}, filled to {self.fill:.0%}; "
-                f"{', '.join(application.name for application in self.applications)}; {steps}")
+                f"{', '.join(application.name for application in self.applications)}; {steps}"
+                + f"; a standby site with {self.standby} shards" * (self.standby is not None))
 
 
 def chance_of(seed: int, *names: object) -> random.Random:
@@ -91,5 +96,8 @@ def draw(seed: int, memory_mib: int | None = None, mode: str | None = None,
     events = [one for one in events if one and not one[min(one)].action.is_disaster]
     steps = [sorted((one[step] for one in events if step in one), key=lambda event: event.delay_s)
              for step in range(STEPS)]
-    return Plan(seed, setup, options, chance.choice((0.4, 0.6, 1.1, 1.1)), applications,
-                [step for step in steps if step], disasters)
+    fill = chance.choice((0.4, 0.6, 1.1, 1.1))
+    # A full server has no memory for a full sync.
+    may_follow = setup.shards and fill < 1 and (only is None or STANDBY in only)
+    return Plan(seed, setup, options, fill, applications, [step for step in steps if step],
+                disasters, chance_of(seed, STANDBY).choice(STANDBY_SHARDS) if may_follow else None)

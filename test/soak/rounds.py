@@ -16,6 +16,7 @@ from description import check_description
 from machine import Member
 from plan import Event, Plan, chance_of
 from recovery import check_freed_memory, check_recovery
+from standby import Standby
 from timeline import Timeline
 
 CALM_S = 2  # before each step, and after the last
@@ -79,6 +80,9 @@ class Round:
         site.create(self.plan.options)
         site.add_user("app", "on")
         self.supervisor.repeat(site.supervise, 0.1)
+        standby = None if self.plan.standby is None else Standby(site, self.plan.standby)
+        if standby:
+            self.load.repeat(standby.step, standby.period_s)
         self.start_applications()
         for member in site.members:
             self.watch(member)
@@ -97,6 +101,8 @@ class Round:
             check_description(site)
         site.pause(CALM_S)
         self.load.join()
+        if standby:
+            standby.check()
         self.check_end()
         for event in self.plan.disasters:
             self.begin(Stage(site, self.applications, self.watch), 0, event, 0, 0)
