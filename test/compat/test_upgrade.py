@@ -16,7 +16,7 @@ import resp
 from counters import PipelineCounter, RedisCounter, ShellCounter, full_speed, wait_for_writes
 from surface import check_holds, use_client
 from cluster import Environment, check_all_there, fill, members
-from migrating import Migrate, Redis, expect_same
+from migrating import Migrate, Redis, expect_same, redis_cluster
 from regular_backups import RegularBackups
 from tap import expect, expect_equal, run, wait_until
 
@@ -237,6 +237,20 @@ def a_migration_outlasts_the_upgrade(env: Environment, release: str) -> None:
     Migrate(env, cluster, redis.url, "--cut-over").expect_exit(0, "--roll-back is possible")
     follower.expect_exit(0)
     expect_same(redis, cluster)
+
+
+@case_with_last(timeout=90)
+def one_primary_is_copied_again_only_after_the_upgrade(env: Environment, release: str) -> None:
+    cluster, primaries = env.cluster(size=1, binary=binary_of(release)), redis_cluster(env)
+    primaries[0].send(("SET", "a", 1))
+    follower = Migrate(env, cluster, primaries[0].url).wait_for("caught up", 2)
+    primaries[0].send(("FLUSHALL",))
+    follower.expect_exit(1, "Nothing was deleted")
+    exchange(cluster, cluster.servers[0], env.binary, [])
+    expect_equal(ask(cluster.servers[0], "GET", "a"), b"1", "the old copy")
+    expect_equal(finish(env, cluster).returncode, 0, "exit status of upgrade finish")
+    Migrate(env, cluster, primaries[0].url).wait_for(": copied")
+    expect_equal(ask(cluster.servers[0], "GET", "a"), None, "the new copy")
 
 
 @case_with_last(timeout=90)

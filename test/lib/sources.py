@@ -6,6 +6,7 @@ and a client that keeps writing to it.
 import contextlib
 import os
 import shutil
+import signal
 import socket
 import subprocess
 import tempfile
@@ -19,7 +20,8 @@ import grpc
 import resp
 import rpc
 from cluster import HOST, Cluster, Environment, die_with_parent
-from migrating import ETCD, PATIENCE_S, Redis, as_dict, info
+from migrating import ETCD, PATIENCE_S, Migrate, Redis, as_dict, info
+from sharded_cluster import Shards
 from tap import Skip, expect, expect_equal, wait_until
 
 CLIENT_PORT_OFFSET = 1000
@@ -74,6 +76,19 @@ class Relay:
         self.listener.shutdown(socket.SHUT_RDWR)
         self.listener.close()
         self.cut()
+
+
+def kill_cut_over(env: Environment, shards: Shards, url: str) -> None:
+    """Kills a cut-over after it has finished shard 0, and before shard 1 gets its FINISH."""
+    def on_request(data: bytes) -> None:
+        if b"FINISH" in data:
+            cut_over.stop_quietly()
+            raise OSError
+
+    relay = Relay(env, shards.servers[1].client_address, on_request)
+    listed = f"{shards.clusters[0].text}/{HOST}:{relay.port - CLIENT_PORT_OFFSET}"
+    cut_over = Migrate(env, shards.clusters[0], url, "--cut-over", "--cluster", listed)
+    cut_over.expect_exit(-signal.SIGKILL)
 
 
 class Etcd:

@@ -2,6 +2,7 @@
 
 import contextlib
 import random
+import shlex
 import signal
 import sys
 import threading
@@ -13,10 +14,12 @@ from typing import Any
 sys.path[:0] = [str(Path(__file__).resolve().parents[1] / name) for name in ("lib", "etcd")]
 
 import resp
+import rpc
 from cluster import Environment
+from manual import commands_of
 from migrating import PATIENCE_S, Migrate, Process, Redis, contents, differences, info
 from sharded_cluster import Shards
-from sources import LIBRARY
+from sources import LIBRARY, kill_cut_over
 from tap import case, expect, expect_equal, run, wait_until
 
 
@@ -271,6 +274,30 @@ def a_standby_that_has_missed_a_split_keeps_its_keys_until_it_is_copied(env: Env
     cut_over(env, source, site, follower)
 
 
+@case(timeout=120)
+def a_key_that_must_be_read_again_is_found_after_a_split(env: Environment) -> None:
+    source, site = Shards(env, 0).start(), Shards(env, 2).start()
+    kept, moved = site.key_of(0), site.key_of(1)
+    source.ask(0, "SET", kept, 1)
+    migrate(env, source, site).wait_for("caught up").stop_quietly()
+    source.ask(0, "RENAME", kept, moved)
+    source.split(0)
+    follower = migrate(env, source, site).wait_for("must be read again")
+    await_equal(source, site, follower)
+
+
+@case(timeout=120)
+def a_login_that_no_longer_works_is_reported_at_a_split(env: Environment) -> None:
+    source, site = Shards(env, 0).start(), Shards(env, 0).start()
+    source.ask(0, "ACL", "SETUSER", "standby", "on", ">old", "~*", "&*", "+@all")
+    url = f"redis://standby:old@{addresses_of(source)[0]}"
+    follower = Migrate(env, site.clusters[0], url).wait_for("caught up")
+    wait_until(lambda: b"history-id" in source.ask(0, "KV.FOLLOWING", ""), PATIENCE_S, "its id")
+    source.ask(0, "ACL", "SETUSER", "standby", "resetpass", ">new")
+    source.split(0)
+    follower.expect_exit(1, "a split has moved", "WRONGPASS")
+
+
 @case(timeout=180)
 def the_standby_is_split_and_takes_over(env: Environment) -> None:
     source, site = Shards(env, 2).start(), Shards(env, 0).start()
@@ -362,6 +389,42 @@ def a_takeover_opens_no_shard_while_there_is_a_loss(env: Environment) -> None:
     site.succeed("kv.follow", "stop")
     follower.expect_exit(0)
     expect_equal(writable(site), {True})
+
+
+@case(timeout=120)
+def the_user_of_the_manual_follows_shards_and_etcd_keys_from_any_address(env: Environment) -> None:
+    source, site = Shards(env, 2).start(), Shards(env, 0).start()
+    rules = shlex.split(commands_of("REPLICAS.md", "A standby site")[0].partition(" standby ")[2])
+    source.ask(0, "ACL", "SETUSER", "standby", "on", ">secret", *rules)
+    url = f"redis://standby:secret@{source.servers[1].client_address}"
+    writer, etcd = Writer(env, addresses_of(source)), rpc.Client(source.servers[0])
+    etcd.put(b"before", b"1")
+    follower = Migrate(env, site.clusters[0], url).wait_for("caught up", 2)
+    for side in site, source:
+        side.split(0)
+        writer.advance()
+    etcd.put(b"after", b"2")
+    for mode in "--verify", "--cut-over":
+        Migrate(env, site.clusters[0], url, mode).expect_exit(0)
+    follower.expect_exit(0)
+    expect_equal(differences(keys_of(source), keys_of(site)), [])
+    found = rpc.Client(site.servers[0]).call("KV/Range", {1: b"\0", 2: b"\0"})
+    expect_equal(len(found.parts(2)), 2, "the etcd keys")
+    expect(rpc.error_of(etcd.put, b"late", b"3"), "the source's etcd keys are writable")
+
+
+@case(timeout=120)
+def a_killed_cut_over_of_a_site_can_be_finished(env: Environment) -> None:
+    source, site = Shards(env, 2).start(), Shards(env, 2).start()
+    Writer(env, addresses_of(source)).advance()
+    follower = migrate(env, source, site).wait_for("caught up", 2)
+    kill_cut_over(env, site, f"redis://{addresses_of(source)[0]}")
+    expect_equal((writable(source), writable(site)), ({False}, {False, True}), "writable")
+    follower.stop_quietly()
+    follower = migrate(env, source, site).wait_for("Shard 0 is already cut over")
+    migrate(env, source, site, "--cut-over").expect_exit(0)
+    follower.expect_exit(0)
+    expect_equal((differences(keys_of(source), keys_of(site)), writable(site)), ([], {True}))
 
 
 @case(timeout=300)

@@ -17,8 +17,7 @@ from migrating import PATIENCE_S, Migrate, Redis, contents, redis_cluster, wait_
 from mock_source import STREAM_ID, MockSource
 from module_values import file_of
 from sharded_cluster import Shards, slot_of
-from sources import (CLIENT_PORT_OFFSET, LIBRARY, EtcdCluster, Load, RedisCluster, Relay,
-                     redis_sets)
+from sources import LIBRARY, EtcdCluster, Load, RedisCluster, kill_cut_over, redis_sets
 from tap import case, expect, expect_equal, run, wait_until
 
 
@@ -192,19 +191,6 @@ def it_stops_when_a_slot_moves(env: Environment) -> None:
     migrate(env, shards, first.url, "--cut-over").expect_exit(1, "has moved slots")
     migrate(env, shards, first.url).expect_exit(1, "has moved slots")
     expect_equal(writable(primaries, shards), ["redis", "redis"])
-
-
-def kill_cut_over(env: Environment, shards: Shards, url: str) -> None:
-    """Kills a cut-over after it has finished shard 0, and before shard 1 gets its FINISH."""
-    def on_request(data: bytes) -> None:
-        if b"FINISH" in data:
-            cut_over.stop_quietly()
-            raise OSError
-
-    relay = Relay(env, shards.servers[1].client_address, on_request)
-    listed = f"{shards.clusters[0].text}/{HOST}:{relay.port - CLIENT_PORT_OFFSET}"
-    cut_over = Migrate(env, shards.clusters[0], url, "--cut-over", "--cluster", listed)
-    cut_over.expect_exit(-signal.SIGKILL)
 
 
 @case(timeout=120)

@@ -215,7 +215,9 @@ static enum source_offer connect_source(struct link_follower *base)
         return resume(follower);
     case FEED_COPIES:
         follower->declined_count = 0;
-        return check_no_cycle(follower) && check_no_split(follower) ? OFFER_COPY : OFFER_NOTHING;
+        return check_no_cycle(follower) && follower_may_sweep(follower) && check_no_split(follower)
+                   ? OFFER_COPY
+                   : OFFER_NOTHING;
     case FEED_COPY_LOST:
         return OFFER_LOST_COPY;
     case FEED_DECLINED:

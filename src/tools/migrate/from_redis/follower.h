@@ -111,6 +111,9 @@ bool follower_shares_history(struct follower *follower);
 /* Sets `swept`, and the applier's `flushed`. */
 void follower_compare_slots(struct follower *follower);
 
+/* Ends the link, before a full sync changes anything, if the cluster cannot sweep. */
+bool follower_may_sweep(struct follower *follower);
+
 /* The step `sweep` of follow.h. */
 bool follower_sweep(struct link_follower *base);
 

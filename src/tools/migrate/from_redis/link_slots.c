@@ -41,6 +41,21 @@ void follower_compare_slots(struct follower *follower)
     follower->base.applier.flushed = with_own & ~with_others;
 }
 
+bool follower_may_sweep(struct follower *follower)
+{
+    struct applier *applier = &follower->base.applier;
+    uint64_t level = SPLITS_LEVEL;
+    if (follower->swept != 0 && !follower->is_clear && applier_drain(applier)) {
+        (void)target_read_level(applier->target, &level);
+    }
+    return level >= SPLITS_LEVEL ||
+           applier_fail(applier,
+                        "%s needs a full sync, and the cluster needs feature level %d to replace "
+                        "the keys of one primary. Nothing was deleted. Run `kvapp client upgrade "
+                        "finish` and then this command, or start again with --replace",
+                        follower->base.name, SPLITS_LEVEL);
+}
+
 static bool sweep_lane(struct applier *applier, struct lane *lane, struct slice slots)
 {
     struct buf cursor = {0};

@@ -190,10 +190,14 @@ static bool is_refused(struct migration *migration)
 static enum link_end restart(struct source *source)
 {
     struct migration *migration = source->migration;
+    bool is_explained = false;
     for (uint32_t pause_ms = 0; channel_sleep(migration->io, pause_ms);
          pause_ms = retry_pause_ms(pause_ms, 0, false)) {
-        if (source->is_kvapp) {
-            (void)source_rediscover(source);
+        /* After a split of the cluster, the source's shards are known even while it is down. */
+        if (source->is_kvapp && !source_rediscover(source) &&
+            source->shards[0].channel.is_refused) {
+            (void)shard_fail(&source->shards[0]);
+            return LINK_FAILED;
         }
         if (!migration_find_shards(migration) || !source_load_links(source)) {
             if (is_refused(migration)) {
@@ -204,7 +208,11 @@ static enum link_end restart(struct source *source)
         if (source->shards[0].link.epoch == 0) {
             return LINK_REMOVED;
         }
-        if (source->foreign_count > 0) { /* No server has told of the source's new shard yet. */
+        if (source->foreign_count > 0) {
+            if (!is_explained) {
+                migrate_say("Waiting for a server of the source that knows its new shard");
+            }
+            is_explained = true;
             continue;
         }
         const struct target *failed = start_links(source);
