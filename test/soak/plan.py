@@ -18,6 +18,7 @@ DELAYS_S = (0, 0, 0.2, 0.5, 2)
 NOT_WITH_SHARDS = dict.fromkeys(("report_in_transaction", "searches_in_transactions"),
                                 "shards refuse a search in a transaction")
 ONLY_WITH_SHARDS = {"move": "a cluster without shards replaces its members instead",
+                    STANDBY: "the tests of migrations cover a standby site without shards",
                     **dict.fromkeys(("split", "split_onto_known"),
                                     "the applications use hash tags only with shards")}
 
@@ -98,6 +99,6 @@ def draw(seed: int, memory_mib: int | None = None, mode: str | None = None,
              for step in range(STEPS)]
     fill = chance.choice((0.4, 0.6, 1.1, 1.1))
     # A full server has no memory for a full sync.
-    may_follow = setup.shards and fill < 1 and (only is None or STANDBY in only)
+    may_follow = is_possible(STANDBY, setup) and fill < 1 and (only is None or STANDBY in only)
     return Plan(seed, setup, options, fill, applications, [step for step in steps if step],
                 disasters, chance_of(seed, STANDBY).choice(STANDBY_SHARDS) if may_follow else None)
