@@ -78,6 +78,7 @@ static bool add_match(struct translation *translation, uint64_t cursor, int64_t 
     match->limit = count > LIST_LIMIT_MAX - spare ? LIST_LIMIT_MAX : (uint32_t)count + spare;
     const bool is_added = translation_add(translation, match);
     buf_put_u8(translation->notes, scanned.database);
+    buf_put_u8(translation->notes, (uint8_t)scan_cursor_shard(cursor));
     buf_put_u32(translation->notes, spare);
     buf_put_sized(translation->notes, scanned.target);
     buf_put_sized(translation->notes, buf_slice(&position));
@@ -205,6 +206,7 @@ static void render_scan(struct rendering *rendering)
     struct reader notes = reader_of(rendering->context->notes);
     struct scanned scanned = {.database = reader_u8(&notes),
                               .has_target = has_key(rendering->form->row)};
+    scanned.shard = reader_u8(&notes);
     const uint32_t spare = reader_u32(&notes);
     scanned.target = reader_sized(&notes);
     const struct slice from = reader_sized(&notes);

@@ -10,6 +10,13 @@
 enum {
     AFTER_BITS = 20, /* of which the last ones are an exponent */
     EXPONENT_BITS = 4,
+    EXPONENT_MAX = (1 << EXPONENT_BITS) - 1,
+    MANTISSA_BITS = AFTER_BITS - EXPONENT_BITS,
+    /* With an exponent, a mantissa begins with a 1. If a 0 is there, a shard follows, and then a
+     * short mantissa, whose exponent is higher than the field says. */
+    SHARD_BITS = 4,
+    SHORT_MANTISSA_BITS = MANTISSA_BITS - 1 - SHARD_BITS,
+    SHORT_EXPONENT_BIAS = 3,
     SIZE_BITS = 5,
     SIZE_MODULUS = 1 << SIZE_BITS,
     BYTE_BITS = 8,
@@ -99,19 +106,27 @@ struct fields {
     unsigned size;  /* of the prefix, modulo SIZE_MODULUS */
     uint8_t byte;
     uint64_t hash;
+    unsigned shard;
 };
 
-static uint64_t encode(uint64_t after, struct slice prefix, uint8_t byte)
+/* Returns the first field. */
+static uint64_t encode_after(uint64_t after, uint64_t shard)
 {
-    uint64_t exponent = 0;
-    for (; after >> exponent >= 1 << (AFTER_BITS - EXPONENT_BITS); exponent++) {
+    const unsigned bits = shard == 0 ? MANTISSA_BITS : SHORT_MANTISSA_BITS;
+    const unsigned bias = shard == 0 ? 0 : SHORT_EXPONENT_BIAS;
+    uint64_t exponent = shard == 0 ? 0 : 1;
+    for (; after >> (exponent + bias) >= 1U << bits && exponent < EXPONENT_MAX; exponent++) {
     }
-    CHECK(exponent < 1 << EXPONENT_BITS);
+    const uint64_t mantissa = least(after >> (exponent + bias), (1U << bits) - 1);
+    return (shard << bits | mantissa) << EXPONENT_BITS | exponent;
+}
+
+static uint64_t encode(uint64_t after, unsigned shard, struct slice prefix, uint8_t byte)
+{
     uint64_t cursor = hash_of(prefix);
     cursor = cursor << BYTE_BITS | byte;
     cursor = cursor << SIZE_BITS | prefix.size % SIZE_MODULUS;
-    cursor = cursor << (AFTER_BITS - EXPONENT_BITS) | after >> exponent;
-    return cursor << EXPONENT_BITS | exponent;
+    return cursor << AFTER_BITS | encode_after(after, shard);
 }
 
 static uint64_t take(uint64_t *cursor, unsigned bits)
@@ -124,13 +139,27 @@ static uint64_t take(uint64_t *cursor, unsigned bits)
 static struct fields decode(uint64_t cursor)
 {
     struct fields fields;
-    const uint64_t exponent = take(&cursor, EXPONENT_BITS);
-    fields.after = take(&cursor, AFTER_BITS - EXPONENT_BITS) << exponent;
+    uint64_t exponent = take(&cursor, EXPONENT_BITS);
+    uint64_t mantissa = take(&cursor, MANTISSA_BITS);
+    const bool has_shard = exponent > 0 && mantissa >> (MANTISSA_BITS - 1) == 0;
+    exponent += has_shard ? SHORT_EXPONENT_BIAS : 0;
+    fields.after = take(&mantissa, has_shard ? SHORT_MANTISSA_BITS : MANTISSA_BITS) << exponent;
+    fields.shard = (unsigned)mantissa;
     fields.error = ((uint64_t)1 << exponent) - 1;
     fields.size = (unsigned)take(&cursor, SIZE_BITS);
     fields.byte = (uint8_t)take(&cursor, BYTE_BITS);
     fields.hash = cursor;
     return fields;
+}
+
+unsigned scan_cursor_shard(uint64_t cursor)
+{
+    return decode(cursor).shard;
+}
+
+uint64_t scan_cursor_first_of(unsigned shard)
+{
+    return encode_after(0, shard);
 }
 
 /* ---- the position of a cursor ---- */
@@ -239,7 +268,7 @@ void scan_cursor_find(const struct map *map, const struct scanned *scanned, uint
 {
     const struct elements keys = keys_of(map, scanned);
     buf_clear(ret_position);
-    if (cursor != 0 && keys.root != NULL) {
+    if (cursor != scan_cursor_first_of(scan_cursor_shard(cursor)) && keys.root != NULL) {
         find(&keys, cursor, ret_position);
     }
 }
@@ -304,7 +333,7 @@ uint64_t scan_cursor_choose(const struct map *map, const struct scanned *scanned
         best->is_tried = true;
         const struct slice prefix = slice_of(best->key.data, best->prefix_size);
         const uint8_t byte = best->key.data[best->prefix_size];
-        const uint64_t cursor = encode(best->after, prefix, byte);
+        const uint64_t cursor = encode(best->after, scanned->shard, prefix, byte);
         /* Another prefix nearby may have the same hash. */
         find(&keys, cursor, ret_position);
         if (slice_equal(buf_slice(ret_position), slice_of(best->key.data, best->prefix_size + 1))) {
@@ -313,5 +342,5 @@ uint64_t scan_cursor_choose(const struct map *map, const struct scanned *scanned
     }
     /* This server may not know the next key yet. */
     set_position(last, 0, ret_position);
-    return encode(1, last, 0);
+    return encode(1, scanned->shard, last, 0);
 }

@@ -19,6 +19,9 @@
  * a prefix that many keys share. If no such key is left, the scan restarts. As in Redis, it may
  * return a key twice, but never misses a key that existed throughout the scan.
  *
+ * In a scan of all shards, the cursors of shards 1 to 15 also have that number. It takes five bits
+ * of the first field, so the search looks at more keys.
+ *
  * A long key has so many prefixes that some would match the hash by chance. So a prefix of more
  * than SHORT_KEY_SIZE_MAX bytes is only found where two neighbours diverge, or as a whole key.
  */
@@ -34,7 +37,12 @@ struct scanned {
     uint8_t database;
     bool has_target;     /* false: the keys of the database */
     struct slice target; /* the key of a collection */
+    uint8_t shard;       /* for the cursor */
 };
+
+/* Returns the shard that a cursor is for, and the cursor with which a shard's scan begins. */
+unsigned scan_cursor_shard(uint64_t cursor);
+uint64_t scan_cursor_first_of(unsigned shard);
 
 /* The functions below accept NULL if the map cannot be read right now. The scan may then
  * restart. */
