@@ -115,11 +115,6 @@ bool features_are_drained(const struct kvapp_node *node)
     return true;
 }
 
-void features_flush(struct kvapp_node *node)
-{
-    CALL_EACH(flush, node);
-}
-
 void features_on_replies_sent(struct front *front)
 {
     CALL_EACH(on_replies_sent, front);

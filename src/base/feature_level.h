@@ -54,6 +54,7 @@ enum feature_level {
     LEVEL_NEWEST_SETTINGS = 12,  /* Servers know direct-port-offset, and the events o and c. */
     LEVEL_CONTACTS = 12,         /* Members tell each other how clients reach them: contact.h. */
     LEVEL_SHARED_PATCHES = 12,   /* Shards copy only changes: store/slots/shared_items.h. */
+    LEVEL_TUNNELS = 12,          /* Any server serves any key: shards/proxy/README.md. */
     LEVEL_MACHINES = 12,         /* The cluster describes its machines: description.h. */
     LEVEL_ROOM = 12,             /* Members tell each other about indexes and shares of machines. */
     LEVEL_PINS = 12,             /* Prefix rules keep keys in shard 0: pins.h. */

@@ -116,6 +116,7 @@ enum mutation {
     MUTATION_trust_copy = 115,          /* a copy of a running server's directory votes */
     MUTATION_copy_keeps_term = 116,     /* such a copy replies to any leader of its own term */
     MUTATION_outvote_alone = 117,       /* the leader's digest alone decides a dispute */
+    MUTATION_resend_round = 118, /* send a tunnel's requests again without asking for receipts */
 };
 
 /* Whether this bug is active. For the .c files of libraries. An unknown name is a compile error. */

@@ -13,6 +13,7 @@ cluster_sources = files(
     'tls.c',
     'admin/admin.c',
     'apply/apply.c',
+    'apply/receipts.c',
     'apply/script_results.c',
     'disk/disk_full.c',
     'disk/small_disk.c',

@@ -39,6 +39,7 @@ struct core {
 
     struct decisions *decisions; /* those in the log, which the quarantine keeps */
     uint64_t recovered_index;    /* the last entry in the log when the process started */
+    uint64_t skipped_index;      /* the last entry of the newest snapshot that was loaded */
     uint64_t applied_term;       /* of the last entry that was applied; 0: none since the start */
     uint64_t skip_count; /* how often a snapshot has replaced entries that were not applied */
 };

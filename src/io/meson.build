@@ -27,6 +27,7 @@ io_sources = files(
     'tls_facts.c',
     'tls_files.c',
     'tls_stream.c',
+    'virtual_stream.c',
     'uring.c',
     'uring_direct.c',
     'uring_file.c',

@@ -5,7 +5,9 @@
 
 static uint64_t shared_max(const struct redis_connection *redis)
 {
-    return redis->sent.found_count / 2;
+    /* A request that is sent again after a failover must become the same command. */
+    const bool is_relayed = redis->guest != NULL || (redis->batch.traits & TRAIT_RELAYED) != 0;
+    return is_relayed ? 0 : redis->sent.found_count / 2;
 }
 
 bool blocking_batch_takes(const struct redis_connection *redis, struct slice bytes)

@@ -222,6 +222,7 @@ static enum redis_taken take_watch(struct client_connection *connection,
     }
     batch->is_complete = true;
     redis->request.kind = REPLY_WATCH;
+    redis->request.traits = redis->request.is_relayed ? TRAIT_RELAYED : 0;
     redis->request.form.count = (uint32_t)request->count - 1;
     redis->request.commands_size = (uint32_t)(commands->size - before);
     return REDIS_TAKEN;
@@ -308,7 +309,8 @@ static enum redis_taken queue_request(struct client_connection *connection,
     if ((row->flags & ROW_NO_MULTI) != 0) {
         return WITH_ERROR(REDIS_REJECTED, writer, "ERR Command not allowed inside a transaction");
     }
-    if ((row->flags & ROW_DENYOOM) != 0 && needs_store && lacks_space(connection->front)) {
+    if ((row->flags & ROW_DENYOOM) != 0 && needs_store && !redis->request.is_relayed &&
+        lacks_space(connection->front)) {
         return WITH_ERROR(REDIS_REJECTED, writer,
                           "OOM command not allowed when used memory > 'maxmemory'.");
     }
@@ -347,7 +349,8 @@ static enum redis_taken queue_request(struct client_connection *connection,
         }
     } else if (is_valid) {
         redis->request.kind = REPLY_LOCAL;
-        redis->request.traits = (row->flags & ROW_PUBSUB) != 0 ? TRAIT_MESSAGE : 0;
+        redis->request.traits = ((row->flags & ROW_PUBSUB) != 0 ? TRAIT_MESSAGE : 0) |
+                                (redis->request.is_relayed ? TRAIT_RELAYED : 0);
         redis->transaction.admin_count += redis_is_administrative(row);
         note_queued_select(redis, row, request);
         redis->transaction.messages_size += redis_publishes(row) ? redis->request_text.size : 0;
@@ -425,7 +428,8 @@ static enum redis_taken take_exec(struct client_connection *connection,
     if (has_search && batch->command_count > 0) {
         return REDIS_NEXT_BATCH;
     }
-    if ((queued->traits & TRAIT_MESSAGE) != 0 && connection->front->redis->scripting != NULL) {
+    if ((queued->traits & (TRAIT_MESSAGE | TRAIT_RELAYED)) == TRAIT_MESSAGE &&
+        connection->front->redis->scripting != NULL) {
         connection->front->redis->scripting->order_messages(connection->front, queued);
     }
     queued->traits |= large_room_needs_fork(connection->front, queued) ? TRAIT_ON_FORK : 0;
@@ -434,11 +438,12 @@ static enum redis_taken take_exec(struct client_connection *connection,
     exec->queued_count = (uint32_t)pipeline_batch_count(queued);
     exec->form.number = redis->transaction.watched.count;
     exec->form.count = redis->transaction.watched.count + queued->command_count;
-    exec->traits = queued->traits;
+    exec->traits = queued->traits | (exec->is_relayed ? TRAIT_RELAYED : 0);
+    exec->form.count += (exec->traits & TRAIT_RELAYED) != 0 && exec->form.count == 0; /* SPUBLISH */
     if (exec->form.count > 1 && (queued->traits & (TRAIT_WRITES | TRAIT_ON_FORK)) != 0) {
         exec->traits |= TRAIT_ATOMIC;
     } else if (has_search) {
-        exec->traits &= (uint8_t)~TRAIT_ON_FORK; /* The only command is an ordinary read. */
+        exec->traits &= (uint16_t)~TRAIT_ON_FORK; /* The only command is an ordinary read. */
     }
     if (!redis_batch_has_room(redis, pipeline_batch_commands_size(batch) +
                                          commands_size(&redis->transaction))) {

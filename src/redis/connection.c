@@ -51,6 +51,7 @@ static void open_state(struct client_connection *connection)
         redis->database = connection->console.database;
         redis->may_span_slots = true; /* It renames keys, and deletes many in one transaction. */
         connection->is_direct = true;
+        connection->is_direct = true;
         buf_print(&redis->name, "console");
     }
     redis->active_us = io_now_us(front->io);
@@ -421,6 +422,13 @@ static int take(struct client_connection *connection, struct slice bytes)
     return !connection->ended && takes_more(connection) && !is_full ? 0 : FRAME_READER_PAUSE;
 }
 
+static void on_end(struct client_connection *connection)
+{
+    if (redis_of(connection)->relay != NULL) {
+        connection->front->redis->relaying->on_end(connection);
+    }
+}
+
 /* While a batch is executed, redis_update_size counts the received bytes. */
 static size_t partial_size(const struct client_connection *connection)
 {
@@ -441,7 +449,8 @@ static size_t memory(const struct client_connection *connection)
            (uploads == NULL ? 0 : uploads->part.capacity + uploads->head.capacity) +
            (redis->pubsub == NULL ? 0 : redis->pubsub->held.capacity) +
            request_job_memory(redis->job) + large_publish_memory(redis) +
-           large_replies_memory(connection);
+           large_replies_memory(connection) +
+           (redis->relay == NULL ? 0 : connection->front->redis->relaying->memory(connection));
 }
 
 static void shrink(struct client_connection *connection)
@@ -474,6 +483,8 @@ const struct protocol redis_protocol = {
     .reply = on_result,
     .sent = redis_mark_ready,
     .user_changed = login_redis_renew,
+    .ended = on_end,
+    .lost = on_end,
     .takes_more = takes_more,
     .is_done = is_done,
     .partial_size = partial_size,

@@ -12,6 +12,7 @@
 #include "redis/client_state/watched_keys.h"
 #include "redis/hooks.h"
 #include "redis/pubsub/pubsub.h"
+#include "redis/relaying.h"
 #include "redis/scripting.h"
 #include "redis/sentinel.h"
 #include "redis/server_stats.h"
@@ -74,6 +75,11 @@ struct redis_transaction {
     bool has_new_rules;    /* The rules of the user have changed since MULTI. */
     bool has_slot;         /* With shards: a queued request has a key, */
     uint16_t slot;         /* and this is its hash slot. */
+    bool spans_slots;      /* Its keys have several slots, which only loose keys may. */
+    bool has_strict_key;   /* One is not loose. */
+    /* While keys are watched at a port that forwards: */
+    uint16_t watched_slot;
+    uint64_t relayed_watch; /* see tunnel_watch_revision in shards/proxy; 0: none is relayed */
 };
 
 /* Returns the bytes of the queue, which has each request as text and as commands. */
@@ -147,6 +153,8 @@ struct redis_connection {
     struct pubsub_client *pubsub;     /* NULL: it has never subscribed, nor got other messages */
     struct tracking_client *tracking; /* NULL: CLIENT TRACKING is off */
     struct replica *replica;          /* NULL: it has sent no REPLCONF, PSYNC or SYNC */
+    struct relay *relay;              /* NULL: it has sent nothing to another shard */
+    struct guest *guest;              /* NULL: its client is connected to this server */
     uint64_t behind_since_ms;         /* for output_limit_is_broken */
     uint64_t request_count;           /* in total, for CLIENT LIST */
     bool sees_sentinel;          /* ROLE has told the client that this is a sentinel: sentinel.c. */
@@ -191,6 +199,7 @@ struct redis_server {
     struct list clogged;   /* the same, but their clients must first read replies */
     const struct redis_hooks *hook_sets[HOOK_SETS_MAX + 1]; /* see hooks_list */
     struct redis_scripting *scripting;                      /* NULL: the server has no scripts */
+    const struct redis_relaying *relaying;                  /* NULL: it cannot have shards */
     struct buf text;    /* scratch space: a reply that needs nothing from the store */
     size_t local_bytes; /* written to `text` in this turn */
     uint64_t request_count;
@@ -336,6 +345,9 @@ bool redis_batch_has_room(const struct redis_connection *redis, size_t commands_
  * waits briefly for the rest of the pipeline. `partial_size`: bytes of the next request so far. */
 void redis_gather(struct client_connection *connection, size_t partial_size);
 
+/* Ends the wait of a blocked client whose keys have moved, so that its command is sent anew. */
+void redis_redirect_blocked(struct client_connection *connection);
+
 /* Sends the batch to the store, or replies directly if it does not need the store. */
 void redis_submit(struct client_connection *connection);
 
@@ -360,6 +372,9 @@ void redis_reply(struct client_connection *connection, const struct request *req
  * 0, requests that need the store get it as an error. */
 void redis_reply_without_store(struct client_connection *connection, int status);
 
+/* Sends the replies to the requests before `end`, none of which needs anything from the store. */
+void redis_reply_ready(struct client_connection *connection, size_t end);
+
 /* ---- redis/client_state/large_replies.c ---- */
 
 /* The replies that are being written to the connection have these gaps (struct reply_gap). Holds
@@ -379,6 +394,20 @@ void large_replies_drop(struct front *front, struct buf *gaps, size_t kept_size)
 static inline struct pubsub *pubsub_of(const struct front *front)
 {
     return &front->redis->pubsub;
+}
+
+/* Returns the protocol version of the connection's messages. The server of a guest's client must be
+ * able to tell them from replies. */
+static inline unsigned pubsub_version(const struct redis_connection *redis)
+{
+    return redis->guest != NULL ? 3 : redis->version;
+}
+
+/* See is_mirrored in redis/relaying.h. */
+static inline bool redis_is_mirrored(struct client_connection *connection)
+{
+    return redis_of(connection)->relay == NULL ||
+           connection->front->redis->relaying->is_mirrored(connection);
 }
 
 static inline struct tracking *tracking_of(const struct front *front)

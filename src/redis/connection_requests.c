@@ -15,6 +15,7 @@
 #include "redis/pubsub/large_publish.h"
 #include "redis/request_job.h"
 #include "redis/state/message_limit.h"
+#include "server/route.h"
 #include "store/users/key_rules.h"
 
 enum { STRANGER_BATCH_BYTES_MAX = 4096 }; /* in a batch of a client that must log in */
@@ -101,6 +102,22 @@ static bool translate(struct client_connection *connection, const struct resp_re
     return true;
 }
 
+/* The shard that gets the request translates it. Scripts are cached where the client is. */
+static bool take_untranslated(struct client_connection *connection,
+                              const struct resp_request *request, const struct resp_writer *writer)
+{
+    struct redis_request *record = &redis_of(connection)->request;
+    const struct command_row *row = record->form.row;
+    if (redis_runs_script(row) &&
+        !connection->front->redis->scripting->check(connection, request, writer)) {
+        return false;
+    }
+    record->kind = REPLY_STORE;
+    record->traits = TRAIT_RELAYED | (redis_may_write(row) ? TRAIT_WRITES : 0);
+    record->form.count = 1;
+    return true;
+}
+
 /* Undoes redis_translate_into. */
 static void untranslate(struct redis_connection *redis, struct pipeline_batch *batch,
                         const struct resp_writer *writer)
@@ -116,6 +133,9 @@ bool redis_translate_into(struct client_connection *connection, struct pipeline_
 {
     struct redis_request *record = &redis_of(connection)->request;
     struct buf *commands = pipeline_batch_out(batch);
+    if (record->is_relayed) {
+        return take_untranslated(connection, request, writer);
+    }
     const size_t before = commands->size;
     const struct raw_request words = redis_words(record->form.row, request);
     subject_set_words(&words);
@@ -489,7 +509,13 @@ size_t redis_fill_batch(struct client_connection *connection, struct slice bytes
             (err == RESP_LARGE_ARGUMENT && !pipeline_batch_is_empty(&redis->batch))) {
             break;
         }
-        if (err == RESP_LARGE_ARGUMENT && large_publish_is_next(connection, &request)) {
+        if (err == RESP_LARGE_ARGUMENT && connection->front->shards->has_direct_port &&
+            connection->front->redis->relaying->needs_whole(connection, &request)) {
+            redis->decoder.keeps_large = true;
+            if (large_room_waits(connection, rest)) {
+                break;
+            }
+        } else if (err == RESP_LARGE_ARGUMENT && large_publish_is_next(connection, &request)) {
             used += large_publish_begin(connection, &request, rest);
         } else if (err == RESP_LARGE_ARGUMENT) {
             used += large_value_begin(connection, &request, rest);

@@ -161,12 +161,12 @@ static bool is_allowed(struct client_connection *connection, const struct comman
 static bool is_diagnostic(const struct command_row *row)
 {
     static const char *const names[] = {
-        "acl|whoami",    "auth",           "client|getname", "client|id", "client|info",
-        "client|reply",  "client|setinfo", "client|setname", "discard",   "echo",
-        "function|kill", "hello",          "info",           "multi",     "ping",
-        "punsubscribe",  "quit",           "replconf",       "reset",     "role",
-        "script|kill",   "select",         "sunsubscribe",   "time",      "unsubscribe",
-        "unwatch",       "wait",           "waitaof"};
+        "acl|whoami",    "auth",           "client|getname", "client|id",    "client|info",
+        "client|reply",  "client|setinfo", "client|setname", "discard",      "echo",
+        "function|kill", "hello",          "kv.guest",       "info",         "multi",
+        "ping",          "punsubscribe",   "quit",           "replconf",     "reset",
+        "role",          "script|kill",    "select",         "sunsubscribe", "time",
+        "unsubscribe",   "unwatch",        "wait",           "waitaof"};
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         if (strcmp(row->name, names[i]) == 0) {
             return true;

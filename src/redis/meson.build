@@ -1,6 +1,7 @@
 redis_state_sources = files(
     'state/resp/resp_client.c',
     'state/resp/resp_decode.c',
+    'state/resp/resp_scan.c',
     'state/resp/resp_write.c',
     'state/cmd_command.c',
     'state/command_routing.c',

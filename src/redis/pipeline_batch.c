@@ -159,6 +159,15 @@ void pipeline_batch_answer(struct pipeline_batch *batch, size_t index, struct sl
     request->traits = 0;
 }
 
+void pipeline_batch_drop_commands(struct pipeline_batch *batch)
+{
+    for (size_t i = batch->answered; i < pipeline_batch_count(batch); i++) {
+        pipeline_batch_requests(batch)[i].commands_size = 0;
+    }
+    redis_clear_buffer(&batch->commands);
+    batch->answered_size = 0;
+}
+
 void pipeline_batch_tidy(struct pipeline_batch *batch)
 {
     size_t from = BATCH_HEADER_MAX + batch->answered_size;

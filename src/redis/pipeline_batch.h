@@ -50,6 +50,8 @@ enum batch_trait {
     /* A script whose messages would overtake those of the batch, so it begins the next one. */
     TRAIT_OVERTAKES = 1 << 6,
     TRAIT_UPLOADS = 1 << 7, /* The commands refer to uploads, so they need their own batch. */
+    /* A request is for another shard, so the whole batch is passed on as text: relaying.h. */
+    TRAIT_RELAYED = 1 << 8,
     TRAITS_OF_FORK = TRAIT_ON_FORK | TRAIT_ATOMIC,
 };
 
@@ -62,8 +64,8 @@ struct redis_request {
     uint32_t reply_size;    /* the size of the reply or the notes, which follow the request */
     uint32_t commands_size; /* bytes of its commands */
     uint32_t queued_count;  /* EXEC: the records that belong to it */
+    uint16_t traits;        /* enum batch_trait */
     uint8_t kind;           /* enum reply_kind */
-    uint8_t traits;         /* enum batch_trait */
     uint8_t version;        /* of the protocol that the connection spoke when the request came */
     uint8_t database;
     uint8_t text_number;  /* of its script in the batch's texts, from 1; 0: none */
@@ -72,6 +74,8 @@ struct redis_request {
     /* The reply is QUEUED, and another record stands for the request; or its EXEC has failed. */
     bool is_uncounted : 1;
     bool is_tracked : 1; /* The client caches what the request reads. */
+    bool is_relayed : 1; /* It is not translated, and counts as one command without bytes. */
+    uint16_t scope;      /* where it must run: shards/proxy/scope.h; 0: not known */
 };
 
 /* What the store gets: the commands of all requests that have no reply yet, or of the first one. */
@@ -79,7 +83,7 @@ struct batch_command {
     struct slice bytes;
     size_t end;     /* the first request that it does not cover */
     uint32_t count; /* of commands in it */
-    uint8_t traits;
+    uint16_t traits;
     bool is_list;   /* The reply has the format of a command batch, even for one command. */
     bool is_shared; /* It has several requests, and the store may execute only the first ones. */
 };
@@ -96,7 +100,7 @@ struct pipeline_batch {
     size_t answered_size;   /* and the bytes of their commands */
     uint32_t command_count; /* of the other requests */
     uint32_t store_count;   /* those of the other requests that have commands */
-    uint8_t traits;         /* of the other requests */
+    uint16_t traits;        /* of the other requests */
     bool is_complete;       /* It takes no more requests, since later ones depend on its replies. */
     bool is_blocking;       /* It has only copies of one blocking request: blocking_batch.h. */
     bool has_old_rights;    /* The user has changed since the requests were checked. */
@@ -165,6 +169,8 @@ void pipeline_batch_move(struct pipeline_batch *to, struct pipeline_batch *queue
 /* Sets the reply to a request that has none yet. Call pipeline_batch_tidy after the last such
  * call. */
 void pipeline_batch_answer(struct pipeline_batch *batch, size_t index, struct slice reply);
+/* Removes the bytes of all commands, because other servers execute the requests. */
+void pipeline_batch_drop_commands(struct pipeline_batch *batch);
 /* Removes the commands of the requests that pipeline_batch_answer has answered. */
 void pipeline_batch_tidy(struct pipeline_batch *batch);
 

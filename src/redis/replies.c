@@ -394,3 +394,9 @@ void redis_reply_without_store(struct client_connection *connection, int status)
     put_batch(connection, &writing, pipeline_batch_count(&redis->batch));
     redis_update_size(redis);
 }
+
+void redis_reply_ready(struct client_connection *connection, size_t end)
+{
+    struct writing writing = {0};
+    put_batch(connection, &writing, end);
+}

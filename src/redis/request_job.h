@@ -60,6 +60,7 @@ static inline bool request_job_delays(struct redis_connection *redis,
 {
     return (redis->request_text.size > QUICK_SCRIPT_SIZE_MAX ||
             (redis->request.form.row->flags & ROW_HAS_LIBRARY) != 0) &&
+           (!redis->request.is_relayed || redis_runs_script(redis->request.form.row)) &&
            request_job_delays_large(redis->connection, request);
 }
 

@@ -25,6 +25,14 @@ struct redis_scripting {
      * it has appended an error. */
     bool (*translate)(struct client_connection *connection, const struct resp_request *request,
                       const struct resp_writer *writer, struct buf *commands);
+    /* For an EVAL or FCALL that another server translates: only caches its script, or checks that
+     * the cache has it. Returns false after it has appended an error. */
+    bool (*check)(struct client_connection *connection, const struct resp_request *request,
+                  const struct resp_writer *writer);
+    /* Returns the cached script with this digest, or an empty slice. */
+    struct slice (*find)(const struct front *front, struct slice digest);
+    /* Caches a script that another server has checked. */
+    void (*add)(const struct front *front, struct slice text);
     /* A script's messages are published with its log entry, before those of PUBLISH. So if a script
      * of this transaction may publish, turns each queued PUBLISH into a script too. */
     void (*order_messages)(const struct front *front, struct pipeline_batch *queued);

@@ -20,6 +20,7 @@
 #include "server/connections/front.h"
 #include "server/route.h"
 #include "store/commands/check.h"
+#include "store/encoding/reply_value.h"
 #include "store/executor/continuation.h"
 #include "wire/peer_frames/script_request.h"
 
@@ -125,6 +126,21 @@ void redis_wait_for_leader(struct client_connection *connection)
 
 /* ---- the result ---- */
 
+static const char moved_text[] = "MOVED";
+
+void redis_redirect_blocked(struct client_connection *connection)
+{
+    waits_forbid(&connection->caller, slice_of_string(moved_text));
+}
+
+static bool is_redirected(const struct redis_connection *redis, const struct reply *reply)
+{
+    struct reader reader = reader_of(reply->data);
+    struct reply_value error;
+    return redis->batch.is_blocking && reply_is_error(reply) && reply_value_next(&reader, &error) &&
+           slice_equal_string(error.bytes, moved_text);
+}
+
 static void on_result(struct client_connection *connection, const struct request *request,
                       const struct result *result)
 {
@@ -134,7 +150,8 @@ static void on_result(struct client_connection *connection, const struct request
         .sentence = "the shard has split, and this server has not caught up yet",
     };
     struct redis_connection *redis = redis_of(connection);
-    const int status = result->reply.status;
+    const int status =
+        is_redirected(redis, &result->reply) ? KV_ERR_WRONG_SHARD : result->reply.status;
     const struct result *for_client = status == KV_ERR_WRONG_SHARD ? &behind_split : result;
     if (status == KV_ERR_CONNECTION) {
         connection_abort(connection); /* The client left while it waited: it gets no error. */
@@ -264,11 +281,18 @@ static void send_command(struct client_connection *connection, struct slice comm
         .takes_loans = true,
         .takes_stream = may_stream(redis),
     };
+    uint64_t timeout_ms = (uint64_t)pipeline_batch_requests(&redis->batch)->form.number;
+    const struct result *known =
+        connection->is_guest ? front->redis->relaying->prepare(connection, &request, &timeout_ms)
+                             : NULL;
+    if (known != NULL) {
+        on_result(connection, &request, known);
+        return;
+    }
     if (redis->batch.is_blocking && !redis->sent.command.is_shared) {
-        const struct redis_request *first = pipeline_batch_requests(&redis->batch);
         redis->sent.retry.deadline_ms = 0; /* The wait itself looks for a leader. */
         accept_request(connection, &request);
-        waits_add(&request, command, (uint64_t)first->form.number);
+        waits_add(&request, command, timeout_ms);
         if (connection->ended) { /* The client had left before the command began. */
             waits_give_up(&connection->caller);
         }
@@ -295,6 +319,10 @@ static void send_batch(struct client_connection *connection)
     redis->sent.users_digest = connection->front->users->accounts.digest;
     redis->sent.was_refused = false;
     if (!hooks_may_use_batch(connection)) {
+        return;
+    }
+    if ((redis->batch.traits & TRAIT_RELAYED) != 0) {
+        connection->front->redis->relaying->send(connection);
         return;
     }
     /* A blocked command has no log entry, so the store cannot report that its key has moved. */

@@ -156,6 +156,29 @@ bool script_front_translate(struct client_connection *connection,
                       commands);
 }
 
+bool script_front_check(struct client_connection *connection, const struct resp_request *request,
+                        const struct resp_writer *writer)
+{
+    struct source source;
+    return find_source(connection, request->arguments[1], writer, &source);
+}
+
+struct slice script_front_find(const struct front *front, struct slice digest)
+{
+    struct slice text = {0};
+    (void)script_cache_find(&script_front_of(front)->cache, digest, &text);
+    return text;
+}
+
+void script_front_add(const struct front *front, struct slice text)
+{
+    struct script_cache *cache = &script_front_of(front)->cache;
+    char digest[SCRIPT_DIGEST_SIZE + 1];
+    if (!script_cache_has(cache, text, digest)) {
+        script_cache_add(cache, text, digest, memory_share(front->memory, SCRIPT_CACHE_SIZE_MAX));
+    }
+}
+
 /* ---- messages in a transaction ---- */
 
 static bool has_publishing_script(const struct front *front, const struct pipeline_batch *queued,
@@ -273,6 +296,7 @@ enum redis_taken script_take_kill(struct handler_call *call)
     const uint8_t kill[] = {SCRIPT_KILL, id == REDIS_FUNCTION_KILL};
     buf_put_sized(pipeline_batch_out(&call->redis->batch), slice_of(kill, sizeof kill));
     note_request(&call->redis->request, slice_of(kill, sizeof kill));
+    call->redis->request.traits |= call->redis->request.is_relayed ? TRAIT_RELAYED : 0;
     call->redis->batch.is_complete = true;
     return REDIS_TAKEN;
 }

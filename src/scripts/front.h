@@ -24,6 +24,10 @@ static inline struct script_front *script_front_of(const struct front *front)
 bool script_front_translate(struct client_connection *connection,
                             const struct resp_request *request, const struct resp_writer *writer,
                             struct buf *commands);
+bool script_front_check(struct client_connection *connection, const struct resp_request *request,
+                        const struct resp_writer *writer);
+struct slice script_front_find(const struct front *front, struct slice digest);
+void script_front_add(const struct front *front, struct slice text);
 void order_queued_messages(const struct front *front, struct pipeline_batch *queued);
 bool script_load_prepare(struct client_connection *connection, const struct resp_request *request,
                          const struct resp_writer *writer);

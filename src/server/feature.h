@@ -65,7 +65,6 @@ struct feature {
 
     /* ---- the turn ---- */
     struct part parts[FEATURE_PARTS_MAX];
-    void (*flush)(struct kvapp_node *node);       /* sends what the turn has for other servers */
     void (*on_replies_sent)(struct front *front); /* after the clients' replies are flushed */
 
     /* ---- requests ---- */
@@ -101,7 +100,6 @@ void features_step(struct kvapp_node *node, enum turn_slot slot);
 void features_stop(struct kvapp_node *node, enum turn_slot slot);
 uint64_t features_wake_us(struct kvapp_node *node);
 bool features_are_drained(const struct kvapp_node *node);
-void features_flush(struct kvapp_node *node);
 void features_on_replies_sent(struct front *front);
 
 enum { FEATURES_MAX = 16 };

@@ -320,6 +320,7 @@ static void free_parts(struct kvapp_node *node)
     key_uses_done(node->uses);
     latency_monitor_done(node->latency);
     buf_done(&node->apply->piece);
+    receipts_done(&node->apply->receipts);
     buf_done(&node->membership->received);
     write_queue_done(node->queue);
     staging_done(node->staging);

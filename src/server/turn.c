@@ -181,7 +181,6 @@ void node_turn(struct kvapp_node *node)
         parts_step(node);
     }
     peers_flush(node->peers);
-    features_flush(node);
     front_flush(node->front);
     if (node->membership->removed && node->shared.state == NODE_SERVING) {
         membership_end(node);

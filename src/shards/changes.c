@@ -15,6 +15,7 @@
 #include "base/fixed_text.h"
 #include "base/memory.h"
 #include "base/mutation.h"
+#include "shards/proxy/proxy.h"
 #include "store/commands/call.h"
 #include "store/commands/check.h"
 #include "store/encoding/command_iterator.h"
@@ -398,6 +399,7 @@ bool shards_are_drained(const struct kvapp_node *node)
 {
     const struct shard_server *server = shard_server_of(node);
     return list_empty(&server->changes) &&
+           (!server->shared.is_sharded || proxy_is_drained(server)) &&
            (server->search_hooks == NULL || server->search_hooks->is_drained(server->searches));
 }
 
@@ -411,6 +413,7 @@ void shards_stop(struct kvapp_node *node)
     if (server->search_hooks != NULL) {
         server->search_hooks->stop(server);
     }
+    proxy_stop(server);
 }
 
 void changes_init(struct shard_server *server)

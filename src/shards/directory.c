@@ -7,6 +7,7 @@
 
 #include "base/fixed_text.h"
 #include "base/mutation.h"
+#include "shards/proxy/proxy.h"
 #include "store/commands/call.h"
 #include "store/records/settings.h"
 
@@ -149,6 +150,7 @@ static void forget_records(struct shard_server *server)
     server->records_digest = 0;
     server->is_splitting = false;
     server->users = (struct users_version){0};
+    proxy_forget_shards(server);
 }
 
 void shards_expect_split(struct shards *shards)

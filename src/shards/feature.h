@@ -31,7 +31,7 @@ static const struct feature shards_feature = {
               {RESUME_SERVERS, shards_step, shards_next_us, shards_are_drained, shards_stop},
               {WITNESS_AFTER_STORE, .step = split_step},
               {WITNESS_RESUME, .step = shards_step}}, /* closes the links that it has refused */
-    .flush = shards_flush,
+    .on_replies_sent = shards_flush,
     .route = {.expect_split = shards_expect_split,
               .refresh = shards_refresh,
               .admit = shards_admit,

@@ -18,6 +18,9 @@
 /* See the diagram in link.c. */
 enum link_state { LINK_DIALING, LINK_GREETING, LINK_UP, LINK_REFUSING, LINK_CLOSING };
 
+/* See proxy/resume.c. */
+enum link_fence { FENCE_NONE, FENCE_SENT, FENCE_APPLIED, FENCE_FAILED };
+
 struct link {
     struct list at; /* in shard_server.links */
     struct shard_server *server;
@@ -38,6 +41,14 @@ struct link {
     uint64_t told_contacts;       /* the newest contacts_version that was sent */
     uint64_t told_counts;         /* a hash of the last subscriber counts that were sent */
     uint64_t told_directory;      /* the newest shard_server.directory_version that was sent */
+
+    /* A link for tunnels carries nothing else, and does not count as having a status. */
+    uint64_t process; /* that has opened it: see struct shard_hello; 0: it is another link */
+    /* At the side that has accepted it: */
+    uint64_t their_number;
+    uint64_t term; /* in which this server leads */
+    enum link_fence fence;
+    struct list guests;
 
     struct io_dial dial;
     struct io_stream *stream;
@@ -137,6 +148,7 @@ struct shard_server {
     const struct shard_search_hooks *search_hooks; /* NULL: the server has no search */
     struct shard_searches *searches;               /* the state of those hooks */
 
+    struct proxy *proxy;
     struct split split;
     struct direct_port direct_port;
     struct cpu_contention cpu_contention;

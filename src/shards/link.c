@@ -15,12 +15,13 @@
 #include "base/fixed_text.h"
 #include "base/memory.h"
 #include "server/connections/front.h"
+#include "shards/proxy/proxy.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
 enum {
-    LINKS_MAX = SHARDS_MAX * (MEMBERS_MAX + 1) * 2, /* leaves room for links that are closing */
+    LINKS_MAX = SHARDS_MAX * (MEMBERS_MAX + 1) * 4, /* leaves room for links that are closing */
     REFUSING_MAX = 32,
     HANDSHAKE_SILENCES_MAX = 6,
     REFUSAL_LOG_MS = 60 * 1000,
@@ -105,6 +106,8 @@ static void send_hello(struct link *link, const char *refusal)
         .shard = shards->number,
         .identity = server->identity,
         .refusal = slice_of_string(refusal),
+        .process = link->is_outbound ? link->process : 0,
+        .link = link->number,
     };
     shard_hello_encode(&hello, link_begin_message(link));
     link_end_message(link);
@@ -162,13 +165,18 @@ static const char *check_hello(struct link *link, const struct shard_hello *hell
     if (hello->shard >= shards->directory->count) {
         return unknown_shard;
     }
-    if (hello->shard == shards->number || (link->is_outbound && hello->shard != link->shard)) {
+    const bool has_tunnels = link->process != 0 || hello->process != 0;
+    if ((hello->shard == shards->number && !has_tunnels) ||
+        (link->is_outbound && hello->shard != link->shard)) {
         return "the address belongs to another shard now";
     }
     link->shard = hello->shard;
     link->identity = hello->identity;
     link->level = hello->level;
-    return link_distrust(link);
+    distrust = link_distrust(link);
+    return distrust == NULL && hello->process != 0 && !link->is_outbound
+               ? proxy_accept_link(link, hello)
+               : distrust;
 }
 
 static void open_link(struct link *link)
@@ -258,6 +266,7 @@ static struct link *link_new(struct shard_server *server, enum link_state state)
     link->close.on_done = on_closed;
     send_buffer_init(&link->out, server->host.io, 0, on_sent);
     list_init(&link->at);
+    list_init(&link->guests);
     list_push(&server->links, &link->at);
     return link;
 }
@@ -313,7 +322,7 @@ static void refuse(struct link *link, const char *refusal)
     link->state = LINK_REFUSING;
     send_hello(link, refusal);
     if (server->shared.obstacle == NULL && refusal != unknown_shard &&
-        now_ms >= server->refusal_logged_ms) {
+        refusal != proxy_not_leading && now_ms >= server->refusal_logged_ms) {
         server->refusal_logged_ms = now_ms + REFUSAL_LOG_MS;
         TRACE(server->host.trace, TRACE_WARN, "refused a link from the shard at %s: %s",
               link->address, refusal);

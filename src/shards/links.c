@@ -8,6 +8,7 @@
 
 #include "base/amounts.h"
 #include "redis/pubsub/pubsub_shards.h"
+#include "shards/proxy/proxy.h"
 
 enum { RETRY_MS_MIN = 10, RETRY_DOUBLINGS_MAX = 5, LEADERLESS_SILENCES = 3 };
 
@@ -60,6 +61,8 @@ int links_take_frame(struct link *link, const struct frame *frame)
     switch (frame->type) {
     case FRAME_SHARD_STATUS:
         return status_take(link, frame->payload);
+    case FRAME_TUNNEL:
+        return proxy_take_message(link, frame->payload);
     case FRAME_CONTACT:
         return status_take_contacts(link, frame->payload);
     case FRAME_SHARD_PAGE_REQUEST:
@@ -86,6 +89,11 @@ int links_take_frame(struct link *link, const struct frame *frame)
 void links_lost(struct link *link, const char *reason)
 {
     struct shard_server *server = link->server;
+    if (link->process != 0) {
+        proxy_link_lost(link);
+        shard_server_wake(server);
+        return;
+    }
     pubsub_shards_forget(server->host.node, link->number);
     link->has_status = false;
     shard_server_wake(server);
@@ -135,7 +143,7 @@ static const char *find_fault(const struct link *link, uint64_t now_ms)
     if (link->state != LINK_UP) {
         return NULL;
     }
-    if (link->has_status && !is_current(link)) {
+    if ((link->has_status || link->process != 0) && !is_current(link)) {
         return "the shard was replaced";
     }
     if (link->is_outbound &&

@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "redis/contacts.h"
+#include "shards/proxy/proxy.h"
 #include "shards/slot_check.h"
 
 #include <stdlib.h>
@@ -20,6 +21,7 @@ void shards_init(struct kvapp_node *node)
     directory_init(server);
     user_copy_init(server);
     changes_init(server);
+    proxy_attach(server);
     front->shards = &server->shared;
     front->slot_check = memory_new(1, sizeof *front->slot_check);
 }
@@ -34,6 +36,7 @@ void shards_done(struct kvapp_node *node)
     shared_history_done(&server->copy.history);
     caller_done(&server->changes_caller);
     split_done(&server->split);
+    proxy_detach(server);
     free(server->shared.directory);
     free(server);
     front->shards = &front->no_shards;
@@ -108,6 +111,7 @@ static void do_work(struct shard_server *server)
     if (server->search_hooks != NULL) {
         server->search_hooks->after_changes(server);
     }
+    proxy_step(server);
 }
 
 void shards_step(struct kvapp_node *node)
@@ -123,9 +127,9 @@ void shards_step(struct kvapp_node *node)
     }
 }
 
-void shards_flush(struct kvapp_node *node)
+void shards_flush(struct front *front)
 {
-    struct shard_server *server = shard_server_of(node);
+    struct shard_server *server = server_of(front->shards);
     if (!server->has_output) {
         return;
     }

@@ -29,8 +29,8 @@ uint64_t shards_next_us(struct kvapp_node *node);
 /* Whether no client waits for a search or a change of the users. shards_stop ends such requests. */
 bool shards_are_drained(const struct kvapp_node *node);
 void shards_stop(struct kvapp_node *node);
-/* Sends what the turn has produced. */
-void shards_flush(struct kvapp_node *node);
+/* Sends what the turn has produced, which includes the replies of guests. */
+void shards_flush(struct front *front);
 
 void shards_expect_split(struct shards *shards);
 void shards_refresh(struct shards *shards);

@@ -10,6 +10,7 @@
 #include "base/hash.h"
 #include "redis/contacts.h"
 #include "redis/pubsub/pubsub_shards.h"
+#include "shards/proxy/proxy.h"
 
 /* ---- this shard ---- */
 
@@ -74,8 +75,8 @@ static void tell_subscriber_counts(struct shard_server *server)
     pubsub_shards_put_counts(front_of(server->host.node), &message);
     const uint64_t hash = hash_bytes(message.data, message.size);
     EACH_LINK (server, link) {
-        if (link->state == LINK_UP && !link->is_outbound && link->level >= LEVEL_CONTACTS &&
-            link->told_counts != hash) {
+        if (link->state == LINK_UP && !link->is_outbound && link->process == 0 &&
+            link->level >= LEVEL_CONTACTS && link->told_counts != hash) {
             link->told_counts = hash;
             buf_append_slice(link_begin_message(link), buf_slice(&message));
             link_end_message(link);
@@ -165,6 +166,10 @@ int status_take(struct link *link, struct slice payload)
     struct dialer *dialer = &server->dialers[link->shard];
     if (shard_status_decode(payload, &link->status) != 0) {
         return KV_ERR_MALFORMED;
+    }
+    if (link->process != 0) {
+        proxy_link_has_status(link);
+        return 0;
     }
     if (link->is_outbound && link->status.leader != 0 &&
         (dialer->failures > 0 || !link->has_status)) {

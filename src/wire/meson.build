@@ -23,6 +23,7 @@ wire_sources = files(
     'peer_frames/script_request.c',
     'peer_frames/assignment.c',
     'peer_frames/shards.c',
+    'peer_frames/tunnel.c',
     'peer_frames/waits.c',
 )
 wire_lib = static_library(

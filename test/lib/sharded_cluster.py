@@ -129,6 +129,10 @@ class Shards:
         """Connects to the leader of a shard."""
         return resp.Connection(self.address_of(self.await_leader(number)))
 
+    def connect_plainly(self, number: int, protocol: int = 2) -> resp.Connection:
+        """Connects to the client port of a shard's leader, which serves the keys of all shards."""
+        return resp.Connection(self.await_leader(number).client_address, protocol=protocol)
+
     def ask(self, number: int, *words: Any) -> Any:
         with self.connect(number) as connection:
             return connection.ask(*words)

@@ -7,6 +7,7 @@ endforeach
 foreach file : [
     'test_backup.py', 'test_check_slots.py', 'test_console.py', 'test_health.py', 'test_history.py',
     'test_direct_port.py', 'test_following.py', 'test_functions.py', 'test_pins.py',
+    'test_proxy.py', 'test_proxy_failures.py', 'test_proxy_messages.py',
     'test_init.py', 'test_machines.py', 'test_migration.py', 'test_move.py', 'test_restore.py',
     'test_room.py', 'test_routing.py', 'test_shell.py', 'test_split.py', 'test_split_backup.py',
     'test_split_command.py', 'test_split_history.py', 'test_split_refusals.py',

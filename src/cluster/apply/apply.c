@@ -104,8 +104,10 @@ bool apply_has_client(struct loans *loans)
     const struct kvapp_node *node = CONTAINER_OF(loans, struct kvapp_node, machine.loans);
     const struct entry *entry = &node->apply->entry;
     if (entry_inner_kind(entry->kind, entry->payload) == ENTRY_FORWARDED) {
-        return node->shared.callbacks->has_forwarded(node,
-                                                     entry_forwarded(entry->kind, entry->payload));
+        const struct slice forwarded = entry_forwarded(entry->kind, entry->payload);
+        if ((get_u64(forwarded.data) & TAG_RECEIPT) == 0) {
+            return node->shared.callbacks->has_forwarded(node, forwarded);
+        }
     }
     return !pending_writes_empty(node->pending_writes) ||
            !orphaned_writes_none(node->orphaned_writes);
@@ -168,6 +170,7 @@ static const struct caller *reply_to_writer(struct kvapp_node *node, const struc
         const struct caller *forwarder = node->shared.callbacks->on_forwarded_applied(
             node, entry_forwarded(entry->kind, entry->payload), reply);
         writer = forwarder != NULL ? forwarder : writer;
+        receipts_add(node, entry, reply);
     }
     if (writer == NULL && !has_orphans) {
         state_machine_end_loans(&node->machine);

@@ -2,6 +2,7 @@
 #ifndef CLUSTER_APPLY_APPLY_H
 #define CLUSTER_APPLY_APPLY_H
 
+#include "cluster/apply/receipts.h"
 #include "cluster/interface/observe.h"
 #include "cluster/interface/view.h"
 #include "log/storage.h"
@@ -22,6 +23,7 @@ struct apply {
     bool is_void;              /* Its command is skipped. */
     struct observer observers[OBSERVERS_MAX];
     size_t observer_count;
+    struct receipts receipts;
 };
 
 void apply_committed(struct kvapp_node *node);

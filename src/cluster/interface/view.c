@@ -63,6 +63,11 @@ bool view_is_leader(const struct kvapp_node *node)
     return node_leads(node);
 }
 
+uint64_t view_term(const struct kvapp_node *node)
+{
+    return raft_term(node->core.raft);
+}
+
 uint64_t view_leader(const struct kvapp_node *node)
 {
     return node->core.leader;

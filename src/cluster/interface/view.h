@@ -58,6 +58,7 @@ struct group_view view_of(const struct kvapp_node *node);
 bool view_is_serving(const struct kvapp_node *node);
 /* A witness serves no requests, so it never counts as the leader here. */
 bool view_is_leader(const struct kvapp_node *node);
+uint64_t view_term(const struct kvapp_node *node);
 uint64_t view_leader(const struct kvapp_node *node); /* its id; 0: none is known */
 /* If this server refuses all reads and writes even when it has a leader, returns the reason as a
  * static string. Otherwise returns NULL. */

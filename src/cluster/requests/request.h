@@ -40,7 +40,7 @@ struct request {
     uint64_t id;      /* The caller chooses it, to recognize the request in `on_done`. */
     uint64_t context; /* a second number that the caller chooses */
     uint64_t tag;  /* a forwarded request: the number by which the server that sent it recognizes it
-                      in the log; 0: not forwarded */
+                      in the log; 0: not forwarded. See also cluster/interface/receipts.h. */
     uint64_t term; /* the Raft term in which its entry was proposed; 0: not proposed yet */
     uint64_t index;      /* of its log entry; 0: it has none, or not yet */
     uint64_t user;       /* who has sent a write: see submit_user; 0: the default user */

@@ -35,6 +35,7 @@ static void finish(struct kvapp_node *node)
     state_machine_use_state(&node->machine, kv);
     node->shared.has_dropped_state = false;
     node->core.skip_count++;
+    node->core.skipped_index = meta->index;
     snapshot_count_anew(node);
     TRACE(&node->trace, TRACE_INFO,
           "%" PRIu64 " keys loaded from the snapshot at entry %" PRIu64 " in %" PRIu64 " ms",

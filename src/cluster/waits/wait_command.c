@@ -47,6 +47,7 @@ static bool send_command(struct kvapp_node *node, struct own_wait *wait)
     const struct request request = {
         .caller = &node->waits->caller,
         .id = wait->id,
+        .tag = wait->request.tag,
         .user = wait->request.user,
         .started_us = io_now_us(node->io),
         .size = (uint32_t)command.size,

@@ -2,6 +2,7 @@
 
 #include "cluster/disk/disk_full.h"
 #include "cluster/feature.h"
+#include "cluster/interface/receipts.h"
 #include "cluster/known_members.h"
 #include "cluster/node.h"
 #include "cluster/reads/reads.h"
@@ -48,7 +49,7 @@ static bool must_forward(const struct request *request)
         return false;
     }
     if (!request->is_read) {
-        return true;
+        return (request->tag & TAG_RECEIPT) == 0;
     }
     if (request->read_place == READ_AT_LEADER) {
         return member_is_reached(&node->shared, node->core.leader);

@@ -24,7 +24,7 @@ static bool is_idle(const struct client_connection *connection, uint64_t now_us)
             ? connection->active_us
             : redis->active_us;
     return timeout_ms != 0 && now_us - active_us >= timeout_ms * 1000 && redis->wait == NULL &&
-           hooks_listened(redis, letters) == 0;
+           hooks_listened(redis, letters) == 0 && !connection->is_guest;
 }
 
 static size_t buffers_size(const struct redis_connection *redis)

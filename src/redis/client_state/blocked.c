@@ -27,8 +27,10 @@ const char client_unblocked_text[] = "UNBLOCKED client unblocked via CLIENT UNBL
 /* Returns whether the client has waited. One that CLIENT PAUSE holds back goes on waiting. */
 static bool unblock(struct client_connection *client, bool is_error)
 {
-    return wait_unblock(client, is_error) ||
-           waits_unblock(&client->caller, slice_of_string(is_error ? client_unblocked_text : ""));
+    const struct slice error = slice_of_string(is_error ? client_unblocked_text : "");
+    return wait_unblock(client, is_error) || waits_unblock(&client->caller, error) ||
+           (redis_of(client)->relay != NULL &&
+            client->front->redis->relaying->unblock(client, error));
 }
 
 static void cmd_client_unblock(const struct handler_call *call)

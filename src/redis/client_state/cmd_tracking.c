@@ -5,10 +5,12 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "server/route.h"
 
 #include <stdlib.h>
 
 enum {
+    MIRRORING_MS = 1000,
     PREFIX_COST = 192,                /* bytes of memory beside its text */
     TEXTS_SIZE_MAX = 64 * 1024 * 1024 /* bytes of the prefixes of all clients */
 };
@@ -176,6 +178,21 @@ static void turn_on(struct redis_connection *redis, const struct options *option
     }
 }
 
+static bool is_mirrored(struct client_connection *connection)
+{
+    return redis_is_mirrored(connection) || redis_wait_is_due(connection);
+}
+
+/* The reply waits until the other shards track the client's prefixes, too. */
+static void tell_shards(const struct handler_call *call)
+{
+    static const struct redis_wait wait = {.is_over = is_mirrored, .end = redis_mark_ready};
+    call->front->redis->relaying->on_tracking(call->connection);
+    if (!call->redis->is_executing_local && !redis_is_mirrored(call->connection)) {
+        redis_wait(call->connection, &wait, front_now_ms(call->front) + MIRRORING_MS);
+    }
+}
+
 static void cmd_client_tracking(const struct handler_call *call)
 {
     struct options options = {.prefixes = memory_new(call->request->count, sizeof(struct slice))};
@@ -192,6 +209,9 @@ static void cmd_client_tracking(const struct handler_call *call)
                has_room(call, &options)) {
         turn_on(call->redis, &options);
         resp_status(call->writer, "OK");
+    }
+    if (route_forwards(call->connection)) {
+        tell_shards(call);
     }
 out:
     free(options.prefixes);

@@ -99,9 +99,9 @@ void tracking_tell(struct tracking_client *client, struct slice keys)
             return;
         }
     }
-    const struct resp_writer writer = {.out = &tracking->text, .version = to->version};
+    const struct resp_writer writer = {.out = &tracking->text, .version = pubsub_version(to)};
     buf_clear(&tracking->text);
-    if (to->version >= 3) {
+    if (writer.version >= 3) {
         resp_push(&writer, 2);
         resp_bulk_string(&writer, "invalidate");
     } else if (to != client->redis && pubsub_has_subscriptions(to)) {

@@ -50,6 +50,7 @@ struct tracking_client {
     bool is_opt_out;      /* OPTOUT: or what does not follow CLIENT CACHING NO. */
     bool is_no_loop;      /* NOLOOP: it gets no invalidations for its own writes. */
     bool has_chosen;      /* CLIENT CACHING applies to the next request. */
+    bool ignores_reads;   /* A guest's client does not cache the next replies. */
     struct list prefixes; /* struct prefix_client */
     struct list unsure;   /* in tracking.unsure */
 };

@@ -26,7 +26,9 @@ enum redis_taken tracking_before(struct handler_call *call)
         return REDIS_NEXT_BATCH;
     }
     record->is_tracked =
-        client != NULL && !client->is_broadcast && client->is_opt_in == client->has_chosen &&
+        client != NULL && !client->is_broadcast &&
+        (call->connection->is_guest ? !client->ignores_reads
+                                    : client->is_opt_in == client->has_chosen) &&
         ((record->form.row->flags & ROW_READS) != 0 || redis_runs_script(record->form.row));
     return REDIS_NOT_HANDLED;
 }

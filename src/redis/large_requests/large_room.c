@@ -193,7 +193,8 @@ bool large_room_retries(struct client_connection *connection, const struct resp_
 /* A transaction with large values stays in the log: on a fork, those would need more copies. */
 bool large_room_needs_fork(const struct front *front, const struct pipeline_batch *transaction)
 {
-    const unsigned traits = TRAIT_WRITES | TRAIT_ON_FORK | TRAIT_NO_FORK | TRAIT_UPLOADS;
+    const unsigned traits =
+        TRAIT_WRITES | TRAIT_ON_FORK | TRAIT_NO_FORK | TRAIT_UPLOADS | TRAIT_RELAYED;
     const struct kv *kv = view_keys(front->node);
     const size_t size = pipeline_batch_commands_size(transaction);
     const uint64_t room =

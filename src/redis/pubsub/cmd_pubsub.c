@@ -12,6 +12,7 @@
 #include "redis/pubsub/large_publish.h"
 #include "redis/state/message_limit.h"
 #include "server/connections/front.h"
+#include "server/route.h"
 
 enum { CONFIRMATION_MS = 1000 };
 
@@ -35,8 +36,9 @@ bool pubsub_has_subscriptions(const struct redis_connection *redis)
 void pubsub_update_mode(struct redis_connection *redis)
 {
     if (redis->mode != REDIS_MODE_MULTI) {
-        redis->mode = pubsub_has_subscriptions(redis) && redis->version < 3 ? REDIS_MODE_SUBSCRIBED
-                                                                            : REDIS_MODE_NORMAL;
+        redis->mode = pubsub_has_subscriptions(redis) && pubsub_version(redis) < 3
+                          ? REDIS_MODE_SUBSCRIBED
+                          : REDIS_MODE_NORMAL;
     }
 }
 
@@ -91,10 +93,24 @@ static void put_confirmation(const struct handler_call *call, const struct subsc
                              : counts[CHANNEL_PLAIN] + counts[CHANNEL_PATTERN]);
 }
 
+static void tell_shards(const struct handler_call *call, struct slice name, bool is_subscribed)
+{
+    if (route_forwards(call->connection)) {
+        call->front->redis->relaying->on_subscription(call->connection, call->row->variant, name,
+                                                      is_subscribed);
+    }
+}
+
 static bool is_known_everywhere(struct client_connection *connection)
 {
-    return front_now_ms(connection->front) >= redis_of(connection)->deadline_ms ||
+    return redis_is_mirrored(connection) &&
            pubsub_peers_know(connection->front, redis_of(connection)->pubsub->version);
+}
+
+static bool may_confirm(struct client_connection *connection)
+{
+    return front_now_ms(connection->front) >= redis_of(connection)->deadline_ms ||
+           is_known_everywhere(connection);
 }
 
 /* Sends the confirmation, and behind it the messages that have come meanwhile. */
@@ -143,15 +159,15 @@ static void cmd_subscribe(const struct handler_call *call)
     }
     for (size_t i = 0; i < count; i++) {
         subscriptions_add(subscriptions, subscriber, kind, names[i]);
+        tell_shards(call, names[i], true);
         put_confirmation(call, subscriber, &names[i]);
     }
     redis->pubsub->version = subscriptions->version;
-    if (redis->is_executing_local || pubsub_peers_know(call->front, subscriptions->version)) {
+    if (redis->is_executing_local || is_known_everywhere(call->connection)) {
         pubsub_confirm(redis->pubsub);
         redis->batch.is_complete = true; /* Messages must not come before the confirmation. */
     } else {
-        static const struct redis_wait for_servers = {.is_over = is_known_everywhere,
-                                                      .end = confirm};
+        static const struct redis_wait for_servers = {.is_over = may_confirm, .end = confirm};
         buf_append_slice(&redis->pubsub->held, buf_slice(call->writer->out));
         buf_clear(call->writer->out);
         redis->pubsub->is_waiting = true;
@@ -168,6 +184,7 @@ static void cmd_unsubscribe(const struct handler_call *call)
     struct subscriber *subscriber = &pubsub_client_of(call->redis)->subscriber;
     for (size_t i = 1; i < call->request->count; i++) {
         subscriptions_remove(subscriptions, subscriber, kind, call->request->arguments[i]);
+        tell_shards(call, call->request->arguments[i], false);
         put_confirmation(call, subscriber, &call->request->arguments[i]);
     }
     if (call->request->count == 1 && subscriber->counts[kind] == 0) {
@@ -178,6 +195,7 @@ static void cmd_unsubscribe(const struct handler_call *call)
         /* The channel exists until the next pubsub_step. */
         const struct slice name = channel_name(first->channel);
         subscriptions_remove(subscriptions, subscriber, kind, name);
+        tell_shards(call, name, false);
         put_confirmation(call, subscriber, &name);
     }
     pubsub_update_mode(call->redis);
@@ -244,6 +262,17 @@ static enum redis_taken take_publish(const struct handler_call *call)
     struct redis_connection *redis = redis_of(connection);
     if (pubsub_has_subscriptions(redis) && !pipeline_batch_is_empty(&redis->batch)) {
         return REDIS_NEXT_BATCH; /* The client may get the message, after these replies. */
+    }
+    if (redis->request.is_relayed && redis->batch.command_count > 0 &&
+        pipeline_batch_requests(&redis->batch)[pipeline_batch_count(&redis->batch) - 1].form.row !=
+            call->row) {
+        return REDIS_NEXT_BATCH; /* The message must not overtake writes to other shards. */
+    }
+    if (redis->request.is_relayed) {
+        redis->request.kind = REPLY_STORE;
+        redis->request.traits = TRAIT_RELAYED | TRAIT_WRITES;
+        redis->request.form.count = 1;
+        return REDIS_TAKEN;
     }
     if (redis->batch.command_count > 0) {
         /* Subscribers must see the effects of the writes before the message. */

@@ -273,12 +273,12 @@ struct encoded_message {
 
 static uint8_t first_byte(const struct redis_connection *redis)
 {
-    return redis->version < 3 ? '*' : '>';
+    return pubsub_version(redis) < 3 ? '*' : '>';
 }
 
 static void share_message(const struct redis_connection *redis, struct encoded_message *message)
 {
-    struct shared_bytes **shared = &message->shared[redis->version < 3 ? 0 : 1];
+    struct shared_bytes **shared = &message->shared[pubsub_version(redis) < 3 ? 0 : 1];
     if (*shared == NULL) {
         *shared = shared_bytes_new(message->bytes.size);
         memcpy((*shared)->data, message->bytes.data, message->bytes.size);
@@ -459,10 +459,15 @@ void pubsub_deliver(struct front *front, const struct channel *receiver,
     struct pubsub *pubsub = pubsub_of(front);
     struct encoded_message encoded = encode_message(receiver, message, &pubsub->text);
     const struct list *all = &receiver->subscriptions;
+    /* A guest's client gets all other messages from its own server. */
+    const bool stays_in_shard = message->source == FROM_EVENTS || receiver->kind == CHANNEL_SHARD;
     LIST_EACH (const struct subscription, subscription, all, of_channel) {
-        if (message->source != FROM_LOG || message->publication.index > subscription->after_index) {
-            deliver(front, CONTAINER_OF(subscription->subscriber, struct pubsub_client, subscriber),
-                    &encoded);
+        struct pubsub_client *client =
+            CONTAINER_OF(subscription->subscriber, struct pubsub_client, subscriber);
+        if ((message->source != FROM_LOG ||
+             message->publication.index > subscription->after_index) &&
+            (stays_in_shard || client->redis->guest == NULL)) {
+            deliver(front, client, &encoded);
         }
     }
     for (size_t i = 0; i < 2; i++) {

@@ -22,7 +22,7 @@ static void publish(struct front *front, const char *kind, unsigned database, st
     buf_append_slice(&channel, name);
     const struct pubsub_message notification = {
         .publication = {.kind = CHANNEL_PLAIN, .channel = buf_slice(&channel), .message = message},
-        .source = FROM_HERE,
+        .source = FROM_EVENTS,
     };
     (void)pubsub_publish_here(front, &notification);
     buf_done(&channel);

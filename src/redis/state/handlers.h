@@ -44,6 +44,7 @@ enum redis_id {
     REDIS_HELLO,
     REDIS_INFO,
     REDIS_KV_FENCE,
+    REDIS_KV_GUEST,
     REDIS_MULTI,
     REDIS_PING,
     REDIS_PSUBSCRIBE,

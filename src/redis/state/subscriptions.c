@@ -191,6 +191,14 @@ void subscriptions_remove(struct subscriptions *subscriptions, struct subscriber
     }
 }
 
+bool subscriptions_has(const struct subscriptions *subscriptions,
+                       const struct subscriber *subscriber, enum channel_kind kind,
+                       struct slice name)
+{
+    const struct channel *channel = find_channel(subscriptions, kind, name);
+    return channel != NULL && find_subscription(subscriptions, subscriber, channel) != NULL;
+}
+
 struct subscription *subscriber_first(const struct subscriber *subscriber, enum channel_kind kind)
 {
     const struct list *all = &subscriber->subscriptions[kind];

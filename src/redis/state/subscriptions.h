@@ -112,6 +112,10 @@ void subscriptions_add(struct subscriptions *subscriptions, struct subscriber *s
 void subscriptions_remove(struct subscriptions *subscriptions, struct subscriber *subscriber,
                           enum channel_kind kind, struct slice name);
 
+bool subscriptions_has(const struct subscriptions *subscriptions,
+                       const struct subscriber *subscriber, enum channel_kind kind,
+                       struct slice name);
+
 /* Returns the oldest subscription of this kind, or NULL. */
 struct subscription *subscriber_first(const struct subscriber *subscriber, enum channel_kind kind);
 void subscriptions_remove_all(struct subscriptions *subscriptions, struct subscriber *subscriber);

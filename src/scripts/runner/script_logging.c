@@ -17,6 +17,7 @@
 #include "base/memory.h"
 #include "base/mutation.h"
 #include "cluster/disk/disk_full.h"
+#include "cluster/interface/receipts.h"
 #include "cluster/node.h"
 #include "cluster/staging/stage.h"
 #include "redis/pubsub/script_messages.h"
@@ -218,7 +219,8 @@ static void log_chunks(struct reply_writer *writer, const uint8_t *reply, size_t
 int script_log_reply(struct script_runner *runner, const struct request *request)
 {
     struct kvapp_node *node = runner->node;
-    if (request->tag == 0 || (runner->entries.size == 0 && runner->state.messages.size == 0)) {
+    if (request->tag == 0 || (request->tag & TAG_RECEIPT) != 0 ||
+        (runner->entries.size == 0 && runner->state.messages.size == 0)) {
         return REPLY_NOT_LOGGED;
     }
     const struct buf *reply = request->prepared;

@@ -40,6 +40,7 @@ static void on_closed(struct io_close *close)
     connection->out.stream = NULL;
     connection->socket_memory = 0;
     connection->port->count--;
+    connection->port->guest_count -= connection->is_guest;
     if (connection->spare != NULL) {
         spare_end(connection);
     }
@@ -183,6 +184,9 @@ void connection_end(struct client_connection *connection)
     if (!connection->ended) {
         connection->ended = true;
         waits_give_up(&connection->caller);
+        if (connection->protocol != NULL && connection->protocol->ended != NULL) {
+            connection->protocol->ended(connection);
+        }
         list_remove(&connection->stuck);
         pause_receiving(connection);
         read_ahead_clear(connection);
@@ -493,6 +497,46 @@ void front_flush(struct front *front)
 
 /* ---- all connections ---- */
 
+static struct client_connection *connection_new(struct port *port, struct io_stream *stream)
+{
+    struct front *front = port->front;
+    struct client_connection *connection = memory_new(1, sizeof *connection);
+    caller_init(&connection->caller, front->node, on_result);
+    connection->caller.takes_replies = takes_replies;
+    connection->front = front;
+    connection->port = port;
+    connection->stream = stream;
+    connection->receive.on_done = on_received;
+    connection->close.on_done = on_closed;
+    list_init(&connection->link);
+    list_init(&connection->dirty);
+    list_init(&connection->stuck);
+    list_init(&connection->ahead.chunks);
+    const uint64_t delay_ms = port->is_http ? 0 : front->config->timing.client_delay_ms;
+    send_buffer_init(&connection->out, front->io, delay_ms * 1000, on_sent);
+    connection->out.stream = stream;
+    list_push(&port->connections, &connection->link);
+    port->count++;
+    connection->opened_ms = front_now_ms(front);
+    connection->active_us = io_now_us(front->io);
+    client_index_add(connection);
+    return connection;
+}
+
+struct client_connection *connection_admit_guest(struct front *front, struct io_stream *stream,
+                                                 const struct protocol *protocol)
+{
+    if (lacks_memory(front->clients, CONNECTION_COST)) {
+        return NULL;
+    }
+    struct client_connection *connection = connection_new(front->clients, stream);
+    connection->is_guest = connection->is_direct = connection->has_begun = true;
+    front->clients->guest_count++;
+    protocol_use(connection, protocol);
+    start_receiving(connection);
+    return connection;
+}
+
 static void admit(struct port *port, const struct io_accept *accept, struct io_stream *stream,
                   int64_t error)
 {
@@ -509,29 +553,10 @@ static void admit(struct port *port, const struct io_accept *accept, struct io_s
         io_stream_close(front->io, stream, NULL);
         return;
     }
-    struct client_connection *connection = memory_new(1, sizeof *connection);
-    caller_init(&connection->caller, front->node, on_result);
-    connection->caller.takes_replies = takes_replies;
-    connection->front = front;
-    connection->port = port;
-    connection->stream = stream;
+    struct client_connection *connection = connection_new(port, stream);
     connection->is_at_etcd_port = accept == &port->etcd_accept;
     connection->is_direct = connection->is_at_direct_port = accept == &port->direct_accept;
     connection->is_remote = !address_is_loopback(connection_peer(connection).text);
-    connection->receive.on_done = on_received;
-    connection->close.on_done = on_closed;
-    list_init(&connection->link);
-    list_init(&connection->dirty);
-    list_init(&connection->stuck);
-    list_init(&connection->ahead.chunks);
-    const uint64_t delay_ms = port->is_http ? 0 : front->config->timing.client_delay_ms;
-    send_buffer_init(&connection->out, front->io, delay_ms * 1000, on_sent);
-    connection->out.stream = stream;
-    list_push(&port->connections, &connection->link);
-    port->count++;
-    connection->opened_ms = front_now_ms(front);
-    connection->active_us = io_now_us(front->io);
-    client_index_add(connection);
     if (is_full && !port->is_http) {
         spare_begin(connection, SPARE_TOO_MANY);
     } else if (lacks_memory(port, CONNECTION_COST)) {

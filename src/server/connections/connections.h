@@ -69,6 +69,8 @@ struct protocol {
     /* Called when the ACL rules of the connection's user may have changed; `has_new_rules` means
      * that they did. If the user was deleted, the connection has already ended. May be NULL. */
     void (*user_changed)(struct client_connection *connection, bool has_new_rules, bool is_gone);
+    /* The client has finished sending, or is to send no more. May be NULL. */
+    void (*ended)(struct client_connection *connection);
     /* The connection is being closed, though requests may still be open. May be NULL. */
     void (*lost)(struct client_connection *connection);
     /* Whether the protocol can handle more bytes now. NULL: always */
@@ -130,6 +132,7 @@ struct client_connection {
     bool is_at_etcd_port;
     bool is_at_direct_port;
     bool is_direct; /* It addresses only this shard, as at the direct port: see route_forwards. */
+    bool is_guest;  /* Its client is connected to another server: shards/proxy/README.md. */
     bool is_remote; /* The client's address is not a loopback address. */
     bool is_tunnel; /* It has come to the HTTP port through the client port: console/tunnel.c. */
     struct console_request console;
@@ -165,6 +168,11 @@ enum {
     PRESSED_OUT_MAX = 16 * 1024,      /* and for all clients while memory is short */
     PROTOCOLS_MAX = 4,
 };
+
+/* Creates a connection for a client that another server has admitted and logged in. Returns NULL if
+ * there is no memory for it. */
+struct client_connection *connection_admit_guest(struct front *front, struct io_stream *stream,
+                                                 const struct protocol *protocol);
 
 /* ---- for protocols ---- */
 

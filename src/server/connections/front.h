@@ -39,6 +39,7 @@ struct port {
     size_t count_max;     /* --clients-max, or fewer: */
     size_t count_limit;   /* CLIENTS_MAX, or less if the open file limit is lower */
     struct spares spares; /* among the connections, and in `count` */
+    size_t guest_count;   /* the same */
     struct list dirty;
     struct list stuck;
     struct list clogged;    /* paused connections that cannot resume before their send completes */
@@ -129,10 +130,10 @@ static inline enum kvapp_reads front_reads(const struct front *front)
                                                       : KVAPP_READS_LINEARIZABLE;
 }
 
-/* Returns the number of connections without the spare ones. */
+/* Returns the number of connections without the spare ones and the guests. */
 static inline size_t port_client_count(const struct port *port)
 {
-    return port->count - port->spares.count;
+    return port->count - port->spares.count - port->guest_count;
 }
 
 /* Returns zeros in the simulator, where the process is not this server. */

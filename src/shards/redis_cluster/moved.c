@@ -2,11 +2,18 @@
 
 #include "redis/execute.h"
 #include "shards/direct_port.h"
+#include "shards/proxy/proxy.h"
 #include "shards/shards.h"
 #include "wire/peer_frames/script_request.h"
 
-void moved_put_error(const struct front *front, unsigned slot, const struct resp_writer *writer)
+void moved_put_error(const struct client_connection *connection, unsigned slot,
+                     const struct resp_writer *writer)
 {
+    if (connection->is_guest) {
+        guest_put_moved(redis_of(connection), writer);
+        return;
+    }
+    const struct front *front = connection->front;
     const unsigned shard = front->shards->directory->owners[slot];
     const struct member_address primary =
         direct_port_address(front, shard, shards_view(front->shards, shard).primary);
@@ -36,11 +43,12 @@ static bool find_move(const struct client_connection *connection, const struct s
          reader.left > 0;) {
         const int slot = script_request_foreign_slot(reader_sized(&reader), own);
         /* A client would follow MOVED without its SELECT. */
-        if (slot == SLOT_OF_FIRST_SHARD || (slot >= 0 && request->database != 0)) {
+        if (!connection->is_guest &&
+            (slot == SLOT_OF_FIRST_SHARD || (slot >= 0 && request->database != 0))) {
             resp_error(&writer,
                        "ERR the key belongs to another shard, and databases 1 to 15 to shard 0");
         } else if (slot >= 0) {
-            moved_put_error(connection->front, (unsigned)slot, &writer);
+            moved_put_error(connection, (unsigned)slot, &writer);
         }
         if (slot >= 0) {
             return true;
@@ -64,7 +72,12 @@ bool moved_redirect_batch(struct client_connection *connection)
     for (size_t i = batch->answered; i < pipeline_batch_count(batch);) {
         struct redis_request *request = &pipeline_batch_requests(batch)[i];
         struct buf error = {0};
-        if (request->form.count > 0 && find_move(connection, &own, request, offset, &error)) {
+        const bool has_moved =
+            request->form.count > 0 && find_move(connection, &own, request, offset, &error);
+        if (has_moved && route_forwards(connection)) {
+            request->traits |= TRAIT_RELAYED;
+            has_redirected = true;
+        } else if (has_moved) {
             redis->transaction.has_failed_watch |=
                 request->kind == REPLY_WATCH && !redis_is_moved(&error);
             pipeline_batch_answer(batch, i, buf_slice(&error));
@@ -86,8 +99,7 @@ static void redirect_blocked(struct client_connection *connection, const struct 
     const struct redis_request *first = &pipeline_batch_requests(batch)[batch->answered];
     struct buf error = {0};
     if (find_move(connection, own, first, batch->answered_size, &error)) {
-        /* The text of the error, without its leading "-" and trailing CRLF. */
-        waits_forbid(&connection->caller, slice_of(error.data + 1, error.size - 3));
+        redis_redirect_blocked(connection);
     }
     buf_done(&error);
 }
@@ -137,7 +149,8 @@ void moved_step(struct front *front)
         if (connection->caller.wait != 0) {
             redirect_blocked(connection, &own);
         }
-        if (redis_of(connection)->pubsub != NULL) {
+        if (redis_of(connection)->pubsub != NULL && !route_forwards(connection) &&
+            !connection->is_guest) {
             unsubscribe_moved(redis_of(connection), &own);
         }
     }

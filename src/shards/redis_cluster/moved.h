@@ -4,7 +4,8 @@
 
 #include "redis/connection.h"
 
-void moved_put_error(const struct front *front, unsigned slot, const struct resp_writer *writer);
+void moved_put_error(const struct client_connection *connection, unsigned slot,
+                     const struct resp_writer *writer);
 
 /* The store has refused the connection's batch with KV_ERR_WRONG_SHARD, and executed nothing.
  * Redirects the requests whose keys have moved. Returns false if this server knows of none yet. */

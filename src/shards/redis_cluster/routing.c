@@ -1,11 +1,13 @@
 /*
  * Sends the clients of a sharded cluster to the shard that owns their keys, as Redis Cluster does.
+ * At a client port that forwards, the proxy decides instead (shards/proxy/README.md).
  * The check comes before a request is queued or executed, so MOVED means that nothing happened.
  *
  * With the setting check-slots, a cluster without shards makes similar checks: slot_report.h.
  */
 #include "redis/execute.h"
 #include "redis/state/request_slots.h"
+#include "shards/proxy/proxy.h"
 #include "shards/redis_cluster/functions.h"
 #include "shards/redis_cluster/moved.h"
 #include "shards/redis_cluster/slot_report.h"
@@ -41,10 +43,13 @@ static enum redis_taken wait_or_refuse(const struct handler_call *call)
 
 static enum redis_taken redirect(const struct handler_call *call, unsigned slot)
 {
-    if (slot == SLOT_OF_FIRST_SHARD) {
+    if (slot == SLOT_OF_FIRST_SHARD && call->redis->guest == NULL) {
+        if (call->front->shards->has_direct_port && !call->redis->may_span_slots) {
+            return proxy_route(call); /* Cluster clients know no pins. */
+        }
         return WITH_ERROR(REDIS_REJECTED, call->writer, "ERR the key is pinned to shard 0");
     }
-    moved_put_error(call->front, slot, call->writer);
+    moved_put_error(call->connection, slot, call->writer);
     return REDIS_REJECTED;
 }
 
@@ -58,8 +63,12 @@ static enum redis_taken check_keys(const struct handler_call *call)
     bool has_slot = transaction->has_slot;
     bool spans = false;
     int foreign = -1;
-    if (!shards->is_sharded) {
+    if (!shards->is_sharded || (redis->guest != NULL && guest_may_replay(redis))) {
         return REDIS_NOT_HANDLED;
+    }
+    if (route_forwards(call->connection) ||
+        (transaction->relayed_watch != 0 && redis_id(call->row) == REDIS_EXEC)) {
+        return proxy_route(call);
     }
     request_slots_begin(&slots, call->row, call->request, redis_database(redis), &shards->pins);
     for (unsigned slot; request_slots_next(&slots, &slot); has_slot = true) {
@@ -120,7 +129,7 @@ static enum redis_taken check_local(const struct handler_call *call)
                               ? "ERR with shards, Sentinel works only at the client port"
                               : "ERR with shards, Sentinel needs the setting direct-port-offset");
     }
-    if (redis_id(call->row) == REDIS_SELECT &&
+    if (redis_id(call->row) == REDIS_SELECT && !route_forwards(call->connection) &&
         !request_may_select(shards->number, call->request, call->writer)) {
         return REDIS_REJECTED;
     }
@@ -138,6 +147,11 @@ static enum redis_taken before(struct handler_call *call)
             return REDIS_REJECTED;
         }
     }
+    const enum redis_taken of_guest =
+        call->redis->guest == NULL ? REDIS_NOT_HANDLED : guest_before(call);
+    if (of_guest != REDIS_NOT_HANDLED) {
+        return of_guest;
+    }
     if (shards->obstacle != NULL && needs_shard(call->row)) {
         return wait_or_refuse(call);
     }
@@ -146,7 +160,11 @@ static enum redis_taken before(struct handler_call *call)
     }
     if ((call->row->flags & (ROW_CHANGES_USERS | ROW_CHANGES_SETTINGS)) != 0 ||
         functions_are_shared(call, call->row)) {
-        return check_change(call);
+        const enum redis_taken taken = check_change(call);
+        /* Only shard 0 can take a dump that exceeds one log entry. */
+        const bool is_dump =
+            route_forwards(call->connection) && strcmp(call->row->name, "function|restore") == 0;
+        return taken == REDIS_NOT_HANDLED && is_dump ? proxy_route(call) : taken;
     }
     return check_keys(call);
 }
@@ -160,7 +178,12 @@ static bool watches(const struct redis_connection *redis)
 static void taken(const struct handler_call *call)
 {
     slot_report_taken(call);
-    functions_share(call);
+    if (call->redis->guest != NULL) {
+        guest_taken(call);
+    }
+    if (!call->redis->request.is_relayed) {
+        functions_share(call);
+    }
 }
 
 static bool submit(struct client_connection *connection, const struct request *request,
@@ -182,11 +205,19 @@ static void reset(struct client_connection *connection)
 {
     redis_of(connection)->may_span_slots = false;
     connection->is_direct = connection->is_at_direct_port;
+    proxy_reset(connection);
+}
+
+static void closed(struct client_connection *connection)
+{
+    slot_report_closed(connection);
+    proxy_closed(connection);
 }
 
 static void init(struct front *front)
 {
     pubsub_of(front)->shards.link_to = link_to;
+    front->redis->relaying = &proxy_relaying;
 }
 
 const struct redis_hooks shards_hooks = {
@@ -194,7 +225,7 @@ const struct redis_hooks shards_hooks = {
     .init = init,
     .step = moved_step,
     .reset = reset,
-    .closed = slot_report_closed,
+    .closed = closed,
     .watches = watches,
     .before = before,
     .taken = taken,
@@ -226,4 +257,4 @@ static const struct command_rows routing_rows = COMMAND_ROWS(rows);
 extern const struct command_rows redis_cluster_rows, redis_slot_report_rows;
 
 const struct command_rows *const shards_front_rows[] = {&redis_cluster_rows, &routing_rows,
-                                                        &redis_slot_report_rows, NULL};
+                                                        &redis_slot_report_rows, &guest_rows, NULL};

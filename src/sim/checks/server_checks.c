@@ -46,7 +46,7 @@ static void cut(struct view *view, uint64_t count)
     }
 }
 
-static uint64_t view_term(const struct view *view, uint64_t index)
+static uint64_t term_in_view(const struct view *view, uint64_t index)
 {
     return index == 0 ? 0 : view->log[index - 1]->term;
 }
@@ -132,11 +132,11 @@ void server_checks_after_recovery(struct simulation *simulation, struct server *
     for (uint64_t index = view->log_count + 1; index <= raft_last_index(raft); index++) {
         uint64_t term = raft_term_at(raft, index);
         const struct record *record = reference_log_find(simulation->reference_log, index, term);
-        if (record == NULL || record->previous_term != view_term(view, index - 1)) {
+        if (record == NULL || record->previous_term != term_in_view(view, index - 1)) {
             simulation_fail(simulation, "durability",
                             "%s recovers entry %" PRIu64 ":%" PRIu64
                             ", which no server wrote after an entry of term %" PRIu64,
-                            server->name, index, term, view_term(view, index - 1));
+                            server->name, index, term, term_in_view(view, index - 1));
             break;
         }
         push(view, record);
@@ -190,8 +190,8 @@ static void check_log(struct simulation *simulation, struct server *server)
                             server->name, index, raft_term_at(node->core.raft, index));
             return;
         }
-        const struct record *record = reference_log_add(simulation->reference_log, encoded, index,
-                                                        view_term(view, index - 1), server->name);
+        const struct record *record = reference_log_add(
+            simulation->reference_log, encoded, index, term_in_view(view, index - 1), server->name);
         if (record == NULL) {
             return;
         }

@@ -1,6 +1,7 @@
 #include "store/large_values/loans.h"
 
 #include "base/memory.h"
+#include "store/encoding/command.h"
 #include "store/executor/continuation.h"
 
 #include <stdlib.h>
@@ -278,4 +279,24 @@ bool loans_append(struct loans *loans, uint64_t number, struct slice bytes)
     string_value_write(&lent->string, lent->size, bytes);
     lent->size += bytes.size;
     return true;
+}
+
+/* ---- replies ---- */
+
+bool replies_have_loans(struct reader replies)
+{
+    struct reply reply;
+    while (replies.left > 0 && reply_decode(reader_sized(&replies), &reply) == 0) {
+        if (reply.is_loan || reply.has_loans) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool reply_may_have_loans(const struct reply *reply)
+{
+    return reply->is_loan || reply->has_loans ||
+           (reply->data.size > reply->count * BATCH_EMPTY_REPLY_SIZE &&
+            replies_have_loans(reader_of(reply->data)));
 }

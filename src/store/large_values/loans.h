@@ -21,6 +21,7 @@
 #include "store/values/string_value.h"
 
 struct continuation;
+struct reply;
 
 enum { LOAN_SIZE = 21, LOAN_SECONDS = 15 };
 
@@ -42,6 +43,11 @@ struct loan {
 void loan_encode(const struct loan *loan, struct buf *out);
 /* Returns false if the bytes are malformed. */
 bool loan_decode(struct slice bytes, struct loan *ret_loan);
+
+/* Whether one of the replies to a batch has loans. */
+bool replies_have_loans(struct reader replies);
+/* May be wrongly true if a single command returns a value that looks like a batch's replies. */
+bool reply_may_have_loans(const struct reply *reply);
 
 /* The loans of a server. */
 struct loans {

@@ -10,6 +10,11 @@ static void shard_hello_fields(struct codec *codec, struct shard_hello *hello)
     codec_enum(codec, &hello->shard, SHARDS_MAX);
     codec_u64(codec, &hello->identity);
     codec_sized(codec, &hello->refusal);
+    if (codec_has_more(codec, hello->process != 0)) {
+        codec_u64(codec, &hello->process);
+        codec_u64(codec, &hello->link);
+        codec_require(codec, hello->process != 0);
+    }
 }
 
 DEFINE_MESSAGE(shard_hello, FRAME_SHARD_HELLO)

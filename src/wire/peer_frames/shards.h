@@ -14,6 +14,9 @@ struct shard_hello {
     uint32_t shard;       /* of the sender */
     uint64_t identity;    /* of the sender's row */
     struct slice refusal; /* why the sender closes the link; empty: it does not */
+    /* Only on a link for tunnels, from the side that has connected. LEVEL_TUNNELS */
+    uint64_t process; /* random, and not 0 */
+    uint64_t link;    /* higher than that of the process's earlier links */
 };
 
 enum { SHARD_URL_SIZE = 320 };

@@ -14,26 +14,6 @@
 #include "store/encoding/reply_value.h"
 #include "wire/peer_frames/forward.h"
 
-/* Whether one of the replies to a batch has loans. */
-static bool batch_has_loans(struct reader replies)
-{
-    struct reply reply;
-    while (replies.left > 0 && reply_decode(reader_sized(&replies), &reply) == 0) {
-        if (reply.is_loan || reply.has_loans) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* May be wrongly true if a single command returns a value that looks like a batch's replies. */
-static bool may_have_loans(const struct reply *reply)
-{
-    return reply->is_loan || reply->has_loans ||
-           (reply->data.size > reply->count * BATCH_EMPTY_REPLY_SIZE &&
-            batch_has_loans(reader_of(reply->data)));
-}
-
 /* Releases a loan by asking for the bytes after its last one. The request has the tag 0, so this
  * server ignores the response. */
 void forward_end_loan(struct kvapp_node *node, const struct loan *loan)
@@ -97,8 +77,9 @@ static struct reply kept_reply(const struct forwarded *forwarded)
 bool forward_prefers_own_reply(struct kvapp_node *node, struct forwarded *forwarded,
                                const struct reply *of_leader)
 {
-    if (!of_leader->is_continued && (forwarded->client.is_script || !may_have_loans(of_leader) ||
-                                     forwarded->client.is_behind)) {
+    if (!of_leader->is_continued &&
+        (forwarded->client.is_script || !reply_may_have_loans(of_leader) ||
+         forwarded->client.is_behind)) {
         return false;
     }
     if (forwarded->is_applied) {
@@ -131,5 +112,5 @@ bool forward_expects_loans(struct kvapp_node *node, const struct forwarded *forw
     return forwarded->client.is_script && of_leader->status == 0 && of_leader->count > 0 &&
            !forwarded->is_applied && forwarded->skips == node->core.skip_count &&
            (ahead == NULL || (ahead->status == 0 && !ahead->is_complete)) &&
-           batch_has_loans(reader_of(of_leader->data)) && !reads_need_leader(node);
+           replies_have_loans(reader_of(of_leader->data)) && !reads_need_leader(node);
 }
