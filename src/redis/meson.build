@@ -62,6 +62,7 @@ redis_sources = files(
     'client_state/client_kill.c',
     'client_state/cmd_client.c',
     'client_state/cmd_tracking.c',
+    'client_state/cmd_watch.c',
     'client_state/key_touches.c',
     'client_state/large_replies.c',
     'client_state/monitor.c',

@@ -15,6 +15,7 @@ server_sources = files(
     'trust.c',
     'turn.c',
     'connections/activity.c',
+    'connections/admit.c',
     'connections/audit.c',
     'connections/client_buffers.c',
     'connections/client_index.c',

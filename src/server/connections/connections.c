@@ -1,7 +1,7 @@
 #include "server/connections/connections.h"
 
 #include "base/memory.h"
-#include "io/address.h"
+#include "server/connections/admit.h"
 #include "server/connections/front.h"
 #include "server/connections/gate.h"
 #include "server/connections/protocol_choice.h"
@@ -163,7 +163,7 @@ bool connection_is_full(const struct client_connection *connection)
            node_is_busy(connection->front->node);
 }
 
-static void start_receiving(struct client_connection *connection)
+void connection_start_receiving(struct client_connection *connection)
 {
     struct front *front = connection->front;
     connection->active_us = io_now_us(front->io);
@@ -223,13 +223,6 @@ static void refuse(struct client_connection *connection, const char *sentence)
     connection->protocol->refuse(connection, sentence);
 }
 
-/* Whether there is no memory for this cost of a connection. The HTTP port has its own small limit.
- */
-static bool lacks_memory(const struct port *port, size_t cost)
-{
-    return !port->is_http && !memory_admits(port->front->memory, cost);
-}
-
 static void start_tls(struct client_connection *connection, struct slice bytes)
 {
     static const char *const of_client_port[] = {"h2", NULL};
@@ -237,7 +230,7 @@ static void start_tls(struct client_connection *connection, struct slice bytes)
     static const char *const of_http_port[] = {"http/1.1", NULL};
     const struct node_tls *tls = connection->front->tls;
     if (connection->spare == NULL &&
-        lacks_memory(connection->port, TLS_CONNECTION_COST - CONNECTION_COST)) {
+        port_lacks_memory(connection->port, TLS_CONNECTION_COST - CONNECTION_COST)) {
         spare_begin(connection, SPARE_NO_MEMORY);
         spare_heard(connection);
     }
@@ -246,7 +239,7 @@ static void start_tls(struct client_connection *connection, struct slice bytes)
                   : connection->is_at_etcd_port ? of_etcd_port
                                                 : of_client_port,
                   bytes);
-    start_receiving(connection);
+    connection_start_receiving(connection);
 }
 
 /* Looks at the first bytes of a client. Returns false if the protocol does not get them. */
@@ -431,7 +424,7 @@ static void resume(struct client_connection *connection)
     } else {
         list_remove(&connection->stuck);
         connection->paused = false;
-        start_receiving(connection);
+        connection_start_receiving(connection);
     }
 }
 
@@ -497,7 +490,7 @@ void front_flush(struct front *front)
 
 /* ---- all connections ---- */
 
-static struct client_connection *connection_new(struct port *port, struct io_stream *stream)
+struct client_connection *connection_new(struct port *port, struct io_stream *stream)
 {
     struct front *front = port->front;
     struct client_connection *connection = memory_new(1, sizeof *connection);
@@ -523,89 +516,6 @@ static struct client_connection *connection_new(struct port *port, struct io_str
     return connection;
 }
 
-struct client_connection *connection_admit_guest(struct front *front, struct io_stream *stream,
-                                                 const struct protocol *protocol)
-{
-    if (lacks_memory(front->clients, CONNECTION_COST)) {
-        return NULL;
-    }
-    struct client_connection *connection = connection_new(front->clients, stream);
-    connection->is_guest = connection->is_direct = connection->has_begun = true;
-    front->clients->guest_count++;
-    protocol_use(connection, protocol);
-    start_receiving(connection);
-    return connection;
-}
-
-static void admit(struct port *port, const struct io_accept *accept, struct io_stream *stream,
-                  int64_t error)
-{
-    struct front *front = port->front;
-    if (stream == NULL) {
-        TRACE(front->trace, TRACE_WARN, "cannot accept a client: %s", io_error_sentence(error));
-        return;
-    }
-    const bool is_full = port_client_count(port) >= port->count_max;
-    if (is_full && port->is_http && !port_make_room(port)) {
-        TRACE(front->trace, TRACE_WARN, "rejected a client: too many HTTP connections (%zu)",
-              port->count);
-        port->counts.rejected++;
-        io_stream_close(front->io, stream, NULL);
-        return;
-    }
-    struct client_connection *connection = connection_new(port, stream);
-    connection->is_at_etcd_port = accept == &port->etcd_accept;
-    connection->is_direct = connection->is_at_direct_port = accept == &port->direct_accept;
-    connection->is_remote = !address_is_loopback(connection_peer(connection).text);
-    if (is_full && !port->is_http) {
-        spare_begin(connection, SPARE_TOO_MANY);
-    } else if (lacks_memory(port, CONNECTION_COST)) {
-        spare_begin(connection, SPARE_NO_MEMORY);
-    } else {
-        port->counts.accepted++;
-    }
-    if (port->is_http) {
-        protocol_use(connection, port->protocols[0]);
-    }
-    if (view_is_serving(front->node) || view_waiting(front->node) != NULL || port->is_http) {
-        start_receiving(connection);
-    } else {
-        connection->paused = true;
-    }
-}
-
-static void on_accepted(struct io_accept *accept, struct io_stream *stream, int64_t error)
-{
-    admit(CONTAINER_OF(accept, struct port, accept), accept, stream, error);
-}
-
-static void on_accepted_for_etcd(struct io_accept *accept, struct io_stream *stream, int64_t error)
-{
-    admit(CONTAINER_OF(accept, struct port, etcd_accept), accept, stream, error);
-}
-
-static void on_accepted_directly(struct io_accept *accept, struct io_stream *stream, int64_t error)
-{
-    admit(CONTAINER_OF(accept, struct port, direct_accept), accept, stream, error);
-}
-
-struct port *port_new(struct front *front)
-{
-    struct port *port = memory_new(1, sizeof *port);
-    port->front = front;
-    port->count_max = CLIENTS_MAX;
-    port->count_limit = CLIENTS_MAX;
-    port->accept.on_done = on_accepted;
-    port->etcd_accept.on_done = on_accepted_for_etcd;
-    port->direct_accept.on_done = on_accepted_directly;
-    list_init(&port->connections);
-    list_init(&port->spares.open);
-    list_init(&port->dirty);
-    list_init(&port->stuck);
-    list_init(&port->clogged);
-    return port;
-}
-
 void front_start(struct front *front)
 {
     struct list *all = &front->clients->connections;
@@ -613,7 +523,7 @@ void front_start(struct front *front)
         struct client_connection *connection = CONTAINER_OF(at, struct client_connection, link);
         if (connection->paused && !connection->ended && !connection->closing) {
             connection->paused = false;
-            start_receiving(connection);
+            connection_start_receiving(connection);
         }
     }
 }
