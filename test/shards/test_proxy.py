@@ -64,7 +64,7 @@ def random_pipelines_get_the_replies_of_a_cluster_without_shards(env: Environmen
                     connection.send(b"".join(resp.encode(*request) for request in requests))
                 for index in range(answered):
                     got, wanted = plain.receive_raw(), expected.receive_raw()
-                    expect(got == wanted, "the replies differ", seed, index, got[:200], wanted[:200])
+                    expect(got == wanted, "the replies differ", seed, index, got[:99], wanted[:99])
 
 
 @case()
@@ -106,7 +106,8 @@ def pinned_keys_work_together_and_loose_ones_are_divided(env: Environment) -> No
             expect_equal(shards.ask(0, "MGET", *pinned), [address.encode()] * 3)
     with shards.connect_plainly(1) as plain:
         pairs = [word for key in loose for word in (key, key)]
-        replies = plain.pipeline(transaction(("MSET", *pairs), *[("EXPIRE", key, 99) for key in loose],
+        expiries = [("EXPIRE", key, 99) for key in loose]
+        replies = plain.pipeline(transaction(("MSET", *pairs), *expiries,
                                              ("MGET", *loose), ("DEL", *loose[1:])))
         expect_equal(replies[-1], [b"OK", 1, 1, 1, [key.encode() for key in loose], 2])
         expect_equal(plain.ask("MSET", loose[1], "x" * 3_000_000, loose[2], "y" * 3_000_000), b"OK")
@@ -142,11 +143,12 @@ def scripts_are_loaded_once_and_cannot_forge_a_redirection(env: Environment) -> 
         digest = plain.ask("SCRIPT", "LOAD", "return redis.call('incr', KEYS[1])")
         expect_equal(plain.pipeline(transaction(("EVALSHA", digest, 1, key)))[-1], [1])
         shards.ask(1, "SCRIPT", "FLUSH")
-        expect_equal([code(plain.ask("EVALSHA", digest, 1, key)) for _ in range(2)], ["NOSCRIPT", 2])
+        expect_equal(code(plain.ask("EVALSHA", digest, 1, key)), "NOSCRIPT")
+        expect_equal(plain.ask("EVALSHA", digest, 1, key), 2)
         expect_equal(code(plain.ask("EVALSHA", "0" * 40, 1, key)), "NOSCRIPT")
         forging = "redis.call('incr', KEYS[1]) return redis.error_reply('MOVED 0')"
         expect_equal(plain.ask("EVAL", forging, 1, key), b"MOVED 0")
-        expect(int(plain.ask("GET", key)) <= 3, "the script has run twice")
+        expect_equal(plain.ask("GET", key), b"3")
         first = shards.key_of(0)
         expect_equal(other.ask("EVAL", f"return redis.call('incr', '{first}')", 0), 1)
         plain.send(resp.encode("EVAL", "while true do end", 1, key))

@@ -21,6 +21,7 @@
 #include "wire/peer_frames/quarantine.h"
 #include "wire/peer_frames/report.h"
 #include "wire/peer_frames/shards.h"
+#include "wire/peer_frames/tunnel.h"
 #include "wire/peer_frames/waits.h"
 
 enum message_kind {
@@ -98,6 +99,7 @@ enum message_kind {
     MESSAGE_SHARD_QUERY_RESULT,
     MESSAGE_ASSIGNMENT_REQUEST = FRAME_ASSIGNMENT_REQUEST,
     MESSAGE_ASSIGNMENT_RESPONSE,
+    MESSAGE_TUNNEL = FRAME_TUNNEL,
     MESSAGE_CONTACTS = FRAME_CONTACT,
     MESSAGE_KIND_COUNT,
 };
@@ -155,6 +157,7 @@ struct message {
         struct shard_hello shard_hello;
         struct shard_status shard_status;
         struct contact_list contacts;
+        struct tunnel_message tunnel;
         struct shard_directory_notice shard_directory;
         struct shard_page_request page_request;
         struct shard_page page;

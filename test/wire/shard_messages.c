@@ -51,6 +51,25 @@ static void any_contacts(struct prng *prng, struct contact_list *list)
     }
 }
 
+static struct tunnel_message any_tunnel(struct prng *prng, struct slice text, struct slice bytes)
+{
+    struct tunnel_message message = {.tunnel = prng_next(prng), .bytes = bytes};
+    message.kind = (uint32_t)prng_between(prng, 0, TUNNEL_KINDS - 1);
+    message.grant = (uint32_t)prng_next(prng);
+    if (message.kind == TUNNEL_OPEN) {
+        message.user = text;
+        message.address = slice_of_string("192.0.2.1:40000");
+    } else if (message.kind == TUNNEL_ROUND) {
+        message.round.id = prng_next(prng);
+        message.round.context = CONTEXT_RESP3 | (uint32_t)prng_between(prng, 0, DATABASES - 1);
+        message.round.waited_ms = prng_next(prng);
+        message.round.is_resumed = prng_chance(prng, 1, 2);
+        message.round.after_index = message.round.is_resumed ? prng_next(prng) : 0;
+        message.round.reply_count = message.round.is_resumed ? (uint32_t)prng_next(prng) : 0;
+    }
+    return message;
+}
+
 static struct placement any_placement(struct prng *prng)
 {
     struct placement placement = {.shard = (uint32_t)prng_between(prng, 0, SHARDS_MAX - 1)};
@@ -117,7 +136,8 @@ void shard_message_random(struct prng *prng, struct buf *arena, struct message *
     const struct slice bytes = any_text(prng, arena, 1);
     switch (message->kind) {
     case MESSAGE_SHARD_HELLO:
-        message->shard_hello = (struct shard_hello){11, first, second % SHARDS_MAX, second, text};
+        message->shard_hello = (struct shard_hello){11,   first,     second % SHARDS_MAX, second,
+                                                    text, first % 2, first % 2 * second};
         break;
     case MESSAGE_SHARD_STATUS:
         message->shard_status = (struct shard_status){0};
@@ -134,6 +154,9 @@ void shard_message_random(struct prng *prng, struct buf *arena, struct message *
         break;
     case MESSAGE_SHARD_RELAY:
         message->relay = (struct shard_relay){first, second, text, bytes};
+        break;
+    case MESSAGE_TUNNEL:
+        message->tunnel = any_tunnel(prng, text, bytes);
         break;
     case MESSAGE_CONTACTS:
         any_contacts(prng, &message->contacts);
@@ -182,6 +205,9 @@ void shard_message_encode(const struct message *message, struct buf *out)
     case MESSAGE_SHARD_RELAY:
         shard_relay_encode(&message->relay, out);
         break;
+    case MESSAGE_TUNNEL:
+        tunnel_message_encode(&message->tunnel, out);
+        break;
     case MESSAGE_CONTACTS:
         contact_list_encode(&message->contacts, out);
         break;
@@ -217,6 +243,8 @@ int shard_message_decode(struct slice payload, struct message *message)
         return shard_page_decode(payload, &message->page);
     case MESSAGE_SHARD_RELAY:
         return shard_relay_decode(payload, &message->relay);
+    case MESSAGE_TUNNEL:
+        return tunnel_message_decode(payload, &message->tunnel);
     case MESSAGE_CONTACTS:
         return contact_list_decode(payload, &message->contacts);
     case MESSAGE_ASSIGNMENT_REQUEST:
@@ -234,6 +262,22 @@ int shard_message_decode(struct slice payload, struct message *message)
 
 #define NUMBER(from, field) text_put_number(out, #field, (uint64_t)(from)->field)
 #define BYTES(from, field) text_put_bytes(out, #field, (from)->field)
+
+static void tunnel_text(const struct tunnel_message *message, struct buf *out)
+{
+    NUMBER(message, tunnel);
+    NUMBER(message, kind);
+    NUMBER(message, grant);
+    BYTES(message, user);
+    BYTES(message, address);
+    NUMBER(&message->round, id);
+    NUMBER(&message->round, context);
+    NUMBER(&message->round, waited_ms);
+    NUMBER(&message->round, is_resumed);
+    NUMBER(&message->round, after_index);
+    NUMBER(&message->round, reply_count);
+    BYTES(message, bytes);
+}
 
 static void contacts_text(const struct contact_list *list, struct buf *out)
 {
@@ -326,6 +370,8 @@ void shard_message_text(const struct message *message, struct buf *out)
         NUMBER(&message->shard_hello, shard);
         NUMBER(&message->shard_hello, identity);
         BYTES(&message->shard_hello, refusal);
+        NUMBER(&message->shard_hello, process);
+        NUMBER(&message->shard_hello, link);
         break;
     case MESSAGE_SHARD_STATUS:
         status_text(&message->shard_status, out);
@@ -349,6 +395,9 @@ void shard_message_text(const struct message *message, struct buf *out)
         NUMBER(&message->relay, users_version);
         BYTES(&message->relay, user);
         BYTES(&message->relay, command);
+        break;
+    case MESSAGE_TUNNEL:
+        tunnel_text(&message->tunnel, out);
         break;
     case MESSAGE_CONTACTS:
         contacts_text(&message->contacts, out);

@@ -561,6 +561,11 @@ static void record_shards(struct buf *out)
     message = (struct message){.kind = MESSAGE_SHARD_QUERY_RESULT};
     message.query_result = (struct shard_query_result){4, 0, 3, {0}, slice_of("pa", 2)};
     record(out, "shard_query_result", "two of a part's three bytes", &message);
+    message = (struct message){.kind = MESSAGE_TUNNEL};
+    message.tunnel = (struct tunnel_message){
+        .tunnel = 7, .kind = TUNNEL_ROUND, .bytes = slice_of_string("INCR a\r\n")};
+    message.tunnel.round = (struct tunnel_round){9, CONTEXT_RESP3, 300, true, 1000, 0};
+    record(out, "tunnel", "a round is resumed after a failover", &message);
 }
 
 static void record_snapshot(struct buf *out)
