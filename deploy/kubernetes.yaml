@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 5f38aa335a5660fbd8eb31e9cbb319659f797a7cc217300177e882ddf5654246
+# Checksum of the chart: 0968088220bc5f3cdc046fabeb6ac9d8f68a68f76bf836e7b994df3c3d28115a
 # To read the generated password: kubectl exec kvapp-0 -- kvapp config password
 ---
 # Source: kvapp/templates/servers.yaml

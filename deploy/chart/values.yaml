@@ -5,7 +5,7 @@
 replicas: 3
 
 # Divides the keys among 2 to 16 shards, each with its own `replicas`, witness and volumes.
-# Applications then need a Redis Cluster client. Read "Shards" first. This cannot change later.
+# Transactions then need hash tags or pins, so read "Shards" first. This cannot change later.
 shards: 0
 # The number of shards that were added after installation. To grow online, raise it by one, and run
 # the `kvapp client shard split` command that Helm prints. The new pods are not ready before that,

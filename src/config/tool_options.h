@@ -278,8 +278,7 @@ OPTION(DAYS, "days", OPTION_U64, "N", OWNER_CERT | OWNER_INIT,
 
 OPTION(SHARDS, "shards", OPTION_U64, "N", OWNER_INIT | OWNER_SIM,
     RANGE(2, SHARDS_MAX),
-    .help = "Divide the keys among this many shards, each a Raft cluster with its own leader. "
-            "Applications then need a Redis Cluster client.",
+    .help = "Divide the keys among this many shards, each a Raft cluster with its own leader.",
     .other_owners = OWNER_SIM,
     .other_help = "Simulate a cluster of 2 to 4 shards. --nodes then applies to each shard, and "
                   "--duration defaults to 10.")

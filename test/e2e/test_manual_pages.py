@@ -135,9 +135,17 @@ def a_cluster_is_split_onto_new_machines(env: Environment) -> None:
     split, = commands_of("SHARDS.md", "Splitting a shard")
     with site_of(env) as site:
         site.paste("for key in a b; do kvapp client put $key old; done")  # one for each shard
-        site.paste("kvapp client config set check-slots enforce")
+        site.paste("kvapp client config set check-slots count")
+        site.paste(COPY_CA)
+        plain = f"redis-cli -p 9080 --tls --cacert ca.pem --user app --pass {site.url()[1]} -h "
+        site.paste(plain + "db1 mset job:a 1 job:b 1")
+        check, apply = commands_of("SHARDS.md", "Applications")
+        expect("job:" in site.attempt(check)[1], "no pin is proposed")
+        site.paste(apply)
         site.join(site.paste(f"{split} --yes --no-wait"))
         site.paste("kvapp client shard split")
+        site.paste(plain + "db5 mset job:a 2 job:b 2")
+        expect(site.paste(plain + "db5 mget a b job:a").endswith("old\nold\n2\n"), "the values")
         site.servers["db4"].kill()
         expect_equal(site.paste("for key in a b; do kvapp client getset $key new; done"),
                      "old\n" * 2, "the keys")

@@ -197,9 +197,10 @@ static void print_commands(FILE *out, const struct login *login)
 static void print_needs(FILE *out, const struct login *login)
 {
     if (login->shard_count > 0) {
-        (void)fputs("\nThe cluster has shards, so the application needs a Redis Cluster client, "
-                    "and the user the permission +cluster.\n",
-                    out);
+        (void)fputs(
+            "\nThe cluster has shards. A Redis Cluster client is the fastest, and needs the "
+            "permission +cluster.\n",
+            out);
     }
     if (login->embedding_file != NULL) {
         (void)fputs("\nThe application needs the CA certificate, but not the rest of your file:\n\n"
