@@ -35,7 +35,7 @@ RESOURCES = {
         r"static_.*|accept_(arm64|image|packages|processors|release)",
     "build-kubernetes":
         r"accept_(etcd_kubernetes|kubernetes|chart_upgrade|(sharded|witness)_chart)",
-    "npm and Maven": r"accept_(backlogs|cache|etcd_clients|large_jobs|manual|queues|undo|"
+    "npm and Maven": r"accept_(backlogs|cache|etcd_clients|growth|large_jobs|manual|queues|undo|"
                      r"shard_clients|witness_queues)",
 }
 
