@@ -206,6 +206,12 @@ const char *simulation_fault_word(enum simulation_fault fault);
     X(SHARD_REPLACED, "a running shard replaced by other servers")                                 \
     X(SHARD_OUTAGE, "shards that served while another one was down")                               \
     X(SHARD_SEARCH, "a search of all shards")                                                      \
+    X(SHARD_FORWARDED, "a plain client's request that another shard executed")                     \
+    X(SHARD_PINNED, "a transaction on keys that are pinned to shard 0")                            \
+    X(SHARD_SCAN, "a scan of all shards")                                                          \
+    X(SHARD_POP, "an element that a plain client popped from any shard")                           \
+    X(SHARD_INVALIDATED, "a cached key of any shard that was invalidated")                         \
+    X(SHARD_FAILOVER, "a shard's leader that crashed during a plain client's write")               \
     X(SPLIT, "a completed split")                                                                  \
     X(SPLIT_ABORTED, "a split whose freeze was aborted")                                           \
     X(SPLIT_CANCELLED, "a split that the operator cancelled")                                      \
@@ -213,6 +219,7 @@ const char *simulation_fault_word(enum simulation_fault fault);
     X(SPLIT_SNAPSHOT, "a split whose new server loaded a snapshot")                                \
     X(SPLIT_STRAGGLER, "a split whose new server lacked the last entries")                         \
     X(SPLIT_LOSS, "a split whose new server was destroyed")                                        \
+    X(SPLIT_SCAN, "a scan that a split overtook")                                                  \
     X(SPLIT_IN_FLIGHT, "a request that a split overtook")
 
 enum reached_branch {

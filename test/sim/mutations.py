@@ -34,7 +34,7 @@ SEED_LAST = 10**9
 NEED_PRESSURE = ["execute_writes_again", "freeze_whole_store", "unaccounted_lua", "no_ceiling"]
 NEED_WITNESSES = ["witness_takes_snapshot", "witness_keeps_leading", "witness_serves_reads"]
 NEED_SHARDS = ["ignore_ownership", "ack_users_early", "keep_deleted_users", "serve_without_users",
-               "serve_when_replaced", "search_stale_parts"]
+               "serve_when_replaced", "search_stale_parts", "resend_round"]
 NEED_SPLITS = ["send_unapplied", "release_early", "announce_unapplied", "shared_terms",
                "late_snapshot", "write_while_frozen", "both_outcomes", "search_any_slots",
                "search_foreign_keys"]

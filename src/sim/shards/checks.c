@@ -56,9 +56,7 @@ static void check_keys(const struct shard_node *server, const struct map *map)
             simulation_fail(&run->simulation, "ownership", "%s stores the foreign key %.*s",
                             server->base.name, SLICE_ARGS(item->key));
         }
-        if (!searchers_have_key(item->key)) {
-            keys_observe(run, item);
-        }
+        keys_observe(run, item);
     }
 }
 

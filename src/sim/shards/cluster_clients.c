@@ -177,7 +177,7 @@ static void on_lost(struct tcp_link *link)
 
 /* ---- replies ---- */
 
-static bool is_refusal(const struct redis_reply *reply)
+bool shard_reply_is_refusal(const struct redis_reply *reply)
 {
     static const char *const words[] = {"MOVED",    "CROSSSLOT", "EXECABORT",
                                         "TRYAGAIN", "LOADING",   "CLUSTERDOWN"};
@@ -188,7 +188,7 @@ static bool is_refusal(const struct redis_reply *reply)
     return is_found;
 }
 
-static bool is_unknown(const struct redis_reply *reply)
+bool shard_reply_is_unknown(const struct redis_reply *reply)
 {
     return reply->kind == '-' && redis_reply_starts_with(reply, "UNKNOWN");
 }
@@ -236,14 +236,14 @@ static void take_key_reply(struct cluster_client *client, const struct key_reque
     const bool is_owner = shard >= request->shard && splits_has_owned(run, shard, request->slot);
     const bool may_be_foreign = !is_owner || shard != run->owners[request->slot];
     take_redirection(client, request, reply);
-    if (is_refusal(reply)) {
+    if (shard_reply_is_refusal(reply)) {
         keys_refused(run, request, reply->text);
     } else if (reply->kind == '-' && (may_be_foreign || client->group == run->replaced) &&
                (slice_contains(reply->text, "non local key") ||
                 slice_contains(reply->text, "another shard"))) {
         simulation_reached(&run->simulation, REACHED_SHARD_FOREIGN);
         keys_refused(run, request, reply->text);
-    } else if (is_unknown(reply)) {
+    } else if (shard_reply_is_unknown(reply)) {
         return;
     } else if (reply->kind != (request->is_write ? ':' : '$')) {
         fail(client, "redis", "an unexpected reply", reply);
@@ -274,7 +274,7 @@ static void take_transaction(struct cluster_client *client, struct slice bytes)
             const struct redis_reply reply =
                 replies[3].kind == '*' ? redis_reply_take(bytes, &used) : replies[3];
             /* EXEC's redirection names only one of two slots. */
-            if (is_spanning && is_refusal(&reply)) {
+            if (is_spanning && shard_reply_is_refusal(&reply)) {
                 keys_refused(client->run, request, reply.text);
             } else {
                 take_key_reply(client, request, &reply);
@@ -322,7 +322,7 @@ static void take_map(struct cluster_client *client, struct slice bytes)
         end = take_range(client, bytes, &used, end);
     }
     /* Without shards, a server that knows no leader lists no slots. */
-    if (end != SLOTS && !is_refusal(&ranges) &&
+    if (end != SLOTS && !shard_reply_is_refusal(&ranges) &&
         !(client->group->lacks_option && ranges.number == 0)) {
         fail(client, "redirection", "CLUSTER SLOTS does not give each slot to its owner", &ranges);
     }
@@ -331,12 +331,12 @@ static void take_map(struct cluster_client *client, struct slice bytes)
 static void take_other_reply(struct cluster_client *client, const struct redis_reply *reply)
 {
     struct sharded *run = client->run;
-    if (reply->kind == '-' && !is_refusal(reply) && !is_unknown(reply) &&
+    if (reply->kind == '-' && !shard_reply_is_refusal(reply) && !shard_reply_is_unknown(reply) &&
         client->group != run->replaced) {
         fail(client, "redis", "an unexpected reply", reply);
     } else if (client->round == PUBLISH) {
         return;
-    } else if (is_unknown(reply)) {
+    } else if (shard_reply_is_unknown(reply)) {
         simulation_reached(&run->simulation, REACHED_SHARD_USERS_UNKNOWN);
     } else if (reply->kind == '-') {
         users_refused(run, client->change);

@@ -13,6 +13,7 @@ enum {
     TROUBLE_US_MAX = 6 * SECOND_US,
     DELAY_US_MAX = 400 * 1000,
     STRIKE_US_MAX = 20 * 1000,
+    AIM_ONE_IN = 300, /* of the writes of plain clients */
     JUMP_MS_MAX = 3600 * 1000,
     RATE_PPM_MAX = 200 * 1000,
 };
@@ -30,6 +31,8 @@ struct shard_faults {
     struct sim_event reconnect; /* ends all partitions and delays */
     struct sim_link healthy;
     const struct shard_node *target; /* of the next fault; NULL: any server */
+    struct sim_event failover;
+    struct shard_node *doomed; /* the leader that crashes then; NULL: none is chosen yet */
 };
 
 struct servers {
@@ -134,6 +137,7 @@ static void renew_shard(struct sharded *run, bool keeps_addresses)
                      keeps_addresses ? "loses all its disks" : "gets other servers");
     run->renewed = shard;
     keys_abandon(run, shard);
+    run->losses++;
     searchers_note_loss(run);
     if (keeps_addresses) {
         simulation_reached(&run->simulation, REACHED_SHARD_EMPTIED);
@@ -209,11 +213,49 @@ void shard_faults_strike(struct sharded *run, const struct shard_node *target)
     const enum simulation_fault kind =
         kinds[sharded_draw(run, 0, sizeof kinds / sizeof kinds[0] - 1)];
     if (!run->simulation.healed && (run->simulation.result->faults & 1u << kind) != 0) {
-        const struct group *side = sharded_chance(run, 50) ? run->child : run->child->parent;
-        run->faults->target =
-            target != NULL ? target : &side->nodes[sharded_draw(run, 0, side->count - 1)];
+        if (target == NULL) {
+            const struct group *side = sharded_chance(run, 50) ? run->child : run->child->parent;
+            target = &side->nodes[sharded_draw(run, 0, side->count - 1)];
+        }
+        run->faults->target = target;
         sim_world_schedule_in(run->simulation.world, &run->faults->kinds[kind].inject,
                               simulation_draw_wide(&run->simulation, 1, STRIKE_US_MAX));
+    }
+}
+
+/* ---- leaders with forwarded writes ---- */
+
+static void crash_leader(struct sim_event *event)
+{
+    const struct shard_faults *faults = CONTAINER_OF(event, struct shard_faults, failover);
+    struct sharded *run = faults->run;
+    SIMULATION_TRACE(&run->simulation, "faults", "the leader %s crashes",
+                     faults->doomed->base.name);
+    simulation_reached(&run->simulation, REACHED_SHARD_FAILOVER);
+    shard_node_crash(faults->doomed, sharded_chance(run, 50) ? SIM_CRASH_POWER : SIM_CRASH_KILL,
+                     simulation_draw_wide(&run->simulation, TROUBLE_US_MIN, TROUBLE_US_MAX));
+}
+
+void shard_faults_aim_at_leader(struct sharded *run, unsigned shard, const struct tcp_link *link)
+{
+    struct group *group = run->current[shard];
+    struct shard_node *leader = NULL;
+    size_t running_count = 0;
+    for (struct shard_node *server = group->nodes; server < group->nodes + group->count; server++) {
+        running_count += server->base.node != NULL;
+        leader = server->base.node != NULL && view_is_leader(server->base.node) ? server : leader;
+    }
+    if (leader == NULL || strcmp(leader->client_address, link->moved) == 0) {
+        return;
+    }
+    if (sharded_draw(run, 1, AIM_ONE_IN) == 1) {
+        shard_faults_strike(run, leader);
+    }
+    if (run->failover_step != UINT64_MAX && run->faults->doomed == NULL &&
+        running_count == GROUP_SIZE_MAX) {
+        run->faults->doomed = leader;
+        sim_world_schedule_in(run->simulation.world, &run->faults->failover,
+                              simulation_draw_wide(&run->simulation, 100, STRIKE_US_MAX));
     }
 }
 
@@ -229,6 +271,7 @@ void shard_faults_new(struct sharded *run)
     struct shard_faults *faults = run->faults = arena_new(&simulation->arena, 1, sizeof *faults);
     faults->run = run;
     faults->reconnect.run = reconnect;
+    faults->failover.run = crash_leader;
     faults->healthy = *sim_link_get(run->groups[0].nodes[0].base.host,
                                     run->processes[run->process_count - 1].host);
     const uint32_t percent = (uint32_t)sharded_draw(run, 10, 70);

@@ -23,6 +23,7 @@ struct key {
     bool is_abandoned;
     struct buf value;    /* the longest one so far */
     size_t replied_size; /* the longest one that a reply has shown */
+    uint64_t shown_step; /* of the first reply that has shown a value; 0: none has */
     size_t stored_size;  /* the longest one in a server's state, */
     uint64_t revision;   /* and its revision, which applications use as a fencing token */
 };
@@ -38,9 +39,9 @@ struct operation_record {
 };
 
 struct keys {
-    struct buf all;                       /* struct key */
-    struct buf operations;                /* struct operation_record */
-    size_t present[SIMULATED_SHARDS_MAX]; /* the first of each shard's two keys */
+    struct buf all;                  /* struct key */
+    struct buf operations;           /* struct operation_record */
+    size_t present[PINNED_KEYS + 1]; /* the first of each shard's two keys */
 };
 
 static size_t key_count(const struct keys *keys)
@@ -61,6 +62,13 @@ static size_t operation_count(const struct keys *keys)
 static struct operation_record *operation_at(const struct keys *keys, size_t number)
 {
     return (struct operation_record *)keys->operations.data + number;
+}
+
+/* Returns false for the keys of searchers.c and queue_clients.c, which have no number. */
+static bool parse_name(struct slice name, uint64_t *ret_number)
+{
+    const uint8_t *digits = (const uint8_t *)memchr(name.data, '}', name.size) + 1;
+    return number_parse_digits(slice_of(digits, (size_t)(slice_end(name) - digits)), ret_number);
 }
 
 /* ---- the order of the writes ---- */
@@ -100,13 +108,11 @@ static void take_value(struct sharded *run, size_t key_number, struct slice valu
 
 void keys_observe(struct sharded *run, const struct item *item)
 {
-    const uint8_t *digits = (const uint8_t *)memchr(item->key.data, '}', item->key.size) + 1;
     uint64_t number = 0;
-    CHECK(number_parse_digits(slice_of(digits, (size_t)(slice_end(item->key) - digits)), &number));
-    struct key *key = key_at(run->keys, number);
-    if (key->is_abandoned) {
+    if (!parse_name(item->key, &number) || key_at(run->keys, number)->is_abandoned) {
         return;
     }
+    struct key *key = key_at(run->keys, number);
     take_value(run, number, item->value);
     if (item->value.size > key->stored_size) {
         if (item->facts.modify <= key->revision) {
@@ -135,6 +141,9 @@ static bool take_reply(struct sharded *run, const struct key_request *request, s
                         operation->size_min / TOKEN_SIZE);
     }
     key->replied_size = larger(key->replied_size, found_size + TOKEN_SIZE * request->is_write);
+    if (key->shown_step == 0 && key->replied_size > 0) {
+        key->shown_step = run->simulation.step;
+    }
     return !key->is_abandoned;
 }
 
@@ -170,6 +179,44 @@ void keys_refused(struct sharded *run, const struct key_request *request, struct
         simulation_fail(&run->simulation, "exactly-once",
                         "write %zu of %s is applied, but its client was told: %.*s",
                         request->number, request->key, SLICE_ARGS(error));
+    }
+}
+
+bool keys_is_checked(const struct sharded *run, const struct key_request *request)
+{
+    return !key_at(run->keys, operation_at(run->keys, request->number)->key)->is_abandoned;
+}
+
+size_t keys_replied_size(const struct sharded *run, const struct key_request *request)
+{
+    return key_at(run->keys, operation_at(run->keys, request->number)->key)->replied_size;
+}
+
+/* ---- scans ---- */
+
+bool keys_mark_found(struct slice name, struct buf *found)
+{
+    uint64_t number = 0;
+    if (!parse_name(name, &number)) {
+        return false;
+    }
+    while (found->size <= number) {
+        buf_put_u8(found, false);
+    }
+    const bool was_found = found->data[number];
+    found->data[number] = true;
+    return was_found;
+}
+
+void keys_check_found(struct sharded *run, struct slice found, uint64_t began_step)
+{
+    for (size_t i = 0; i < key_count(run->keys); i++) {
+        const struct key *key = key_at(run->keys, i);
+        if (!key->is_abandoned && key->shown_step != 0 && key->shown_step < began_step &&
+            (i >= found.size || !found.data[i])) {
+            simulation_fail(&run->simulation, "scan", "a scan has missed %s of shard %u", key->name,
+                            key->shard);
+        }
     }
 }
 
@@ -211,6 +258,9 @@ void keys_check_end(struct sharded *run)
 
 unsigned keys_slot(struct slice key)
 {
+    if (slice_has_prefix(key, slice_of_string(PINNED_PREFIX))) {
+        return SLOT_OF_FIRST_SHARD;
+    }
     unsigned crc = 0;
     for (size_t i = 1; key.data[i] != '}'; i++) {
         crc ^= (unsigned)key.data[i] << 8;
@@ -221,8 +271,23 @@ unsigned keys_slot(struct slice key)
     return crc % SLOTS;
 }
 
+static void add_pinned_keys(struct keys *keys, bool is_abandoned)
+{
+    struct key key = {.shard = 0, .is_abandoned = is_abandoned};
+    keys->present[PINNED_KEYS] = key_count(keys);
+    for (int i = 0; i < 2; i++) {
+        const unsigned number = (unsigned)key_count(keys);
+        (void)snprintf(key.name, sizeof key.name, PINNED_PREFIX "%u}%u", number, number);
+        buf_append(&keys->all, &key, sizeof key);
+    }
+}
+
 static void add_keys(struct sharded *run, unsigned shard, bool is_abandoned)
 {
+    if (shard == PINNED_KEYS) {
+        add_pinned_keys(run->keys, is_abandoned);
+        return;
+    }
     struct keys *keys = run->keys;
     struct key key = {.shard = shard, .is_abandoned = is_abandoned};
     unsigned tag;
@@ -265,7 +330,7 @@ struct key_request keys_begin(struct sharded *run, size_t writer, unsigned shard
                                                .size_min = key->replied_size,
                                                .may_apply = is_write};
     struct key_request request = {.number = operation_count(keys),
-                                  .shard = shard,
+                                  .shard = key->shard,
                                   .slot = keys_slot(slice_of_string(key->name)),
                                   .is_write = is_write};
     CHECK(snprintf(request.token, sizeof request.token, "%08zu", request.number) == TOKEN_SIZE);
@@ -273,7 +338,8 @@ struct key_request keys_begin(struct sharded *run, size_t writer, unsigned shard
     buf_append(&keys->operations, &operation, sizeof operation);
     run->simulation.result->operations++;
     SIMULATION_TRACE(&run->simulation, "clients", "operation %zu: client %zu %s %s of shard %u",
-                     request.number, writer, is_write ? "appends to" : "reads", key->name, shard);
+                     request.number, writer, is_write ? "appends to" : "reads", key->name,
+                     key->shard);
     return request;
 }
 
@@ -287,6 +353,9 @@ void keys_abandon(struct sharded *run, unsigned shard)
 void keys_renew(struct sharded *run, unsigned shard)
 {
     add_keys(run, shard, false);
+    if (shard == 0) {
+        add_keys(run, PINNED_KEYS, false);
+    }
 }
 
 unsigned keys_present_slot(const struct sharded *run, unsigned shard)

@@ -3,6 +3,7 @@
 #define SIM_SHARDS_RUN_H
 
 #include "sim/clients/tcp_link.h"
+#include "sim/redis/replies.h"
 #include "sim/server.h"
 #include "store/encoding/shard_directory.h"
 
@@ -11,7 +12,8 @@ enum {
     GROUPS_MAX = SIMULATED_SHARDS_MAX + 1, /* One shard may be replaced by other servers. */
     CLUSTER_CLIENTS = 3,
     LIBRARY_CLIENTS = 2,
-    WRITERS = CLUSTER_CLIENTS + LIBRARY_CLIENTS,
+    PLAIN_CLIENTS = 3,
+    WRITERS = CLUSTER_CLIENTS + LIBRARY_CLIENTS + PLAIN_CLIENTS,
     NO_SHARD = SIMULATED_SHARDS_MAX,
     LIST_SIZE = 80, /* of the members of one group, as --cluster takes them */
 };
@@ -64,6 +66,7 @@ struct sharded {
     uint8_t owners[SLOTS + 1];    /* by the newest RELEASE that any server has applied */
     /* The same when there were this many shards. */
     uint8_t owners_with[SIMULATED_SHARDS_MAX + 1][SLOTS + 1];
+    bool has_pins; /* All shards have acknowledged the rule for PINNED_PREFIX. */
     struct kvapp_timing timing;
     uint64_t snapshot_entries;
     struct group groups[GROUPS_MAX];
@@ -75,6 +78,7 @@ struct sharded {
     /* The shard that has lost its disks or is being replaced, until it serves again. */
     unsigned renewed;
     uint64_t renewed_step;  /* when shard 0 last finished that */
+    uint64_t losses;        /* how often a shard has lost its data */
     struct group *replaced; /* NULL: no shard has got other servers */
 
     /* A probe counts what the clients achieve with the requests that they begin after a step. */
@@ -84,6 +88,8 @@ struct sharded {
     bool has_searched;
     bool has_broadcast; /* All subscribers have received one message. */
     unsigned down;      /* the shard that the probe keeps down, or NO_SHARD */
+    /* The requests that begin later meet no fault but the crash of one leader. */
+    uint64_t failover_step;
 
     /* The last split. */
     struct group *child; /* NULL: there has been none */
@@ -100,6 +106,9 @@ struct sharded {
     struct users *users;
     struct cluster_client *cluster_clients;
     struct library_client *library_clients;
+    struct plain_client *plain_clients;
+    struct queue_clients *queue_clients;
+    struct cache_client *cache_clients;
     struct subscribers *subscribers;
     struct searchers *searchers;
 };
@@ -157,6 +166,8 @@ void shard_node_crash(struct shard_node *server, enum sim_crash crash, uint64_t 
 void shard_faults_new(struct sharded *run);
 /* Makes the next fault come soon, and hit this server, or with NULL any server of the split. */
 void shard_faults_strike(struct sharded *run, const struct shard_node *target);
+/* A plain client is sending a write for this shard, so now a fault may hit its leader. */
+void shard_faults_aim_at_leader(struct sharded *run, unsigned shard, const struct tcp_link *link);
 void shard_faults_heal(struct sharded *run);
 
 /* ---- assembler.c ---- */
@@ -193,7 +204,9 @@ const char *checks_find_disorder(struct sharded *run);
 
 /* ---- keys.c ---- */
 
-enum { KEY_NAME_SIZE = 32, TOKEN_SIZE = 8 };
+#define PINNED_PREFIX "{pinned"
+
+enum { KEY_NAME_SIZE = 32, TOKEN_SIZE = 8, PINNED_KEYS = NO_SHARD };
 
 /* A read or an append. Its client keeps it until the reply. */
 struct key_request {
@@ -211,13 +224,21 @@ void keys_free(struct sharded *run);
 unsigned keys_slot(struct slice key);
 /* Chooses a shard for a writer's next request. */
 unsigned keys_draw_shard(struct sharded *run, size_t writer);
-/* Begins a request for one of a shard's two present keys, which have the same slot. */
+/* Begins a request for one of a shard's two present keys, which have the same slot. With
+ * PINNED_KEYS for the shard, they are two keys of shard 0 with different hash tags. */
 struct key_request keys_begin(struct sharded *run, size_t writer, unsigned shard, bool is_second,
                               bool is_write);
 /* Report the reply. An unknown outcome needs no call. */
 void keys_appended(struct sharded *run, const struct key_request *request, uint64_t size);
 void keys_read(struct sharded *run, const struct key_request *request, struct slice value);
 void keys_refused(struct sharded *run, const struct key_request *request, struct slice error);
+/* Whether the request's key is not abandoned, and the size of its longest value in any reply. */
+bool keys_is_checked(const struct sharded *run, const struct key_request *request);
+size_t keys_replied_size(const struct sharded *run, const struct key_request *request);
+/* Notes a name that SCAN has returned. Returns whether it was noted already. */
+bool keys_mark_found(struct slice name, struct buf *found);
+/* Checks that `found` has each key that existed when the scan began. */
+void keys_check_found(struct sharded *run, struct slice found, uint64_t began_step);
 /* Checks a key in the state of a server. */
 void keys_observe(struct sharded *run, const struct item *item);
 /* Stops checking the keys that a shard has had so far. keys_renew gives it new ones. */
@@ -246,6 +267,10 @@ void users_check(struct sharded *run, const struct group *group);
 
 /* ---- cluster_clients.c, library_clients.c, subscribers.c ---- */
 
+/* Whether a reply is an error that guarantees no effect, or one that leaves the outcome open. */
+bool shard_reply_is_refusal(const struct redis_reply *reply);
+bool shard_reply_is_unknown(const struct redis_reply *reply);
+
 void cluster_clients_new(struct sharded *run);
 /* The clients take the last shard to be at its parent's address. */
 void cluster_clients_split(struct sharded *run, unsigned parent);
@@ -259,11 +284,32 @@ void subscribers_free(struct sharded *run);
 /* Appends the words of a new PUBLISH, which is sent to a member of `shard`. */
 void subscribers_put_publish(struct sharded *run, unsigned shard, struct buf *words);
 
+/* ---- plain_clients.c, queue_clients.c, cache_clients.c, pinner.c ---- */
+
+/* Before a round: chooses any server's client port for a link without a connection. Returns false
+ * if it has closed the connection instead, so that `on_lost` continues. */
+bool plain_link_prepare(struct tcp_link *link);
+void plain_link_ask(struct tcp_link *link, struct slice bytes);
+void plain_link_lost(struct tcp_link *link);
+/* Takes a reply other than that of success, and checks that a plain client may get it. Returns
+ * whether the request has had no effect. */
+bool plain_link_is_refused(const struct tcp_link *link, uint64_t began_step,
+                           const struct redis_reply *error);
+
+void plain_clients_new(struct sharded *run);
+void plain_clients_free(struct sharded *run);
+
+void queue_clients_new(struct sharded *run);
+
+void cache_clients_new(struct sharded *run);
+/* Returns NULL unless a cache has a stale value at the moment. */
+const char *cache_clients_problem(struct sharded *run);
+
+void pinner_new(struct sharded *run);
+
 /* ---- searchers.c ---- */
 
 void searchers_new(struct sharded *run);
-/* Whether a key is one of their documents, which keys.c does not know. */
-bool searchers_have_key(struct slice key);
 /* A shard loses its data, and perhaps the index. */
 void searchers_note_loss(struct sharded *run);
 

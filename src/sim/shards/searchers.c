@@ -23,7 +23,7 @@ struct searcher {
     struct tcp_link link;
     enum round round;
     size_t document;               /* of a write */
-    uint64_t losses;               /* searchers.losses when the round began */
+    uint64_t losses;               /* run->losses when the round began */
     bool is_checked;               /* No shard was being renewed then. */
     uint64_t count_min[DOCUMENTS]; /* searchers.count_min then */
 };
@@ -31,12 +31,11 @@ struct searcher {
 struct searchers {
     struct searcher at[SEARCHERS];
     bool has_index;
-    uint64_t losses;               /* of a shard's data */
     uint64_t count_min[DOCUMENTS]; /* the highest value in any reply since the last loss */
     uint64_t count_max[DOCUMENTS]; /* the writes that were sent */
 };
 
-bool searchers_have_key(struct slice key)
+static bool is_document(struct slice key)
 {
     const struct slice suffix = slice_of_string(DOCUMENT_SUFFIX);
     return key.size > suffix.size &&
@@ -45,7 +44,6 @@ bool searchers_have_key(struct slice key)
 
 void searchers_note_loss(struct sharded *run)
 {
-    run->searchers->losses++;
     run->searchers->has_index = false;
     memset(run->searchers->count_min, 0, sizeof run->searchers->count_min);
 }
@@ -93,7 +91,7 @@ static void on_next(struct tcp_link *link)
     searcher->round = is_owner && sharded_chance(run, 70) ? WRITE
                       : !all->has_index ? CREATE
                                         : (enum round)sharded_draw(run, SEARCH, SUM);
-    searcher->losses = all->losses;
+    searcher->losses = run->losses;
     searcher->is_checked = run->renewed == NO_SHARD;
     memcpy(searcher->count_min, all->count_min, sizeof all->count_min);
     all->count_max[searcher->document] += searcher->round == WRITE;
@@ -168,7 +166,7 @@ static void check_rows(struct sharded *run, const struct searcher *searcher, str
         }
         const uint64_t count = take_fields(bytes, &used, &key);
         uint64_t document;
-        CHECK(searchers_have_key(key) &&
+        CHECK(is_document(key) &&
               number_parse_digits(slice_of(key.data + 1, key.size - sizeof DOCUMENT_SUFFIX),
                                   &document) &&
               document < DOCUMENTS);
@@ -213,7 +211,7 @@ static size_t on_received(struct tcp_link *link, struct slice bytes)
                      SLICE_ARGS(reply.text));
     tcp_link_end_round(link);
     tcp_link_pause(link);
-    if (!searcher->is_checked || searcher->losses != all->losses) {
+    if (!searcher->is_checked || searcher->losses != run->losses) {
         return size;
     }
     if (reply.kind == '-') {

@@ -1,7 +1,7 @@
 /*
  * One run with shards, from its seed to its result.
  *
- *     ├── assembly and faults: duration_s ──┤── recovery ──┤── one shard down ──┤── the end ──┤
+ *     ├── assembly and faults: duration_s ──┤── recovery ──┤── failover ──┤── one shard down ──┤
  */
 #include "sim/shards/run.h"
 
@@ -14,7 +14,9 @@ enum {
     POLL_US = 50 * 1000,
     RECOVERY_US = 60 * SECOND_US,
     OUTAGE_US = 15 * SECOND_US, /* in which the other shards must have served every client */
-    RANGES = 32,                /* of the slots, if they are not divided evenly */
+    SETTLING_US = SECOND_US,
+    FAILOVER_US = 2 * SECOND_US,
+    RANGES = 32, /* of the slots, if they are not divided evenly */
     LINK_PAUSE_US_MAX = 200 * 1000,
 };
 
@@ -97,8 +99,10 @@ static const char *find_unserved_writer(struct sharded *run)
     for (size_t i = 0; i < WRITERS; i++) {
         if (((run->written[i] | 1u << run->down) & ((1u << run->count) - 1)) !=
             (1u << run->count) - 1) {
-            return i < CLUSTER_CLIENTS ? "a Redis client cannot write to a running shard"
-                                       : "a client of the library cannot write to a running shard";
+            return i < CLUSTER_CLIENTS ? "a Redis Cluster client cannot write to a running shard"
+                   : i < CLUSTER_CLIENTS + LIBRARY_CLIENTS
+                       ? "a client of the library cannot write to a running shard"
+                       : "a plain Redis client cannot write to a running shard";
         }
     }
     return NULL;
@@ -117,6 +121,7 @@ static void recover(struct sharded *run)
     run->simulation.healed = true;
     shard_faults_heal(run);
     await(run, checks_find_disorder, RECOVERY_US, "liveness");
+    await(run, cache_clients_problem, RECOVERY_US, "cache");
     /* Like an application's restart. A connection may be half-open, or lead to replaced servers. */
     for (size_t i = 0; i < run->process_count; i++) {
         if (run->processes[i].kill != NULL) {
@@ -125,6 +130,19 @@ static void recover(struct sharded *run)
     }
     begin_probe(run, NO_SHARD);
     await(run, find_missing_service, RECOVERY_US, "liveness");
+}
+
+/* One leader crashes during a plain client's write, and no such client may get UNKNOWN. */
+static void survive_failover(struct sharded *run)
+{
+    advance(run, SETTLING_US);
+    run->failover_step = run->simulation.step;
+    advance(run, FAILOVER_US);
+    begin_probe(run, NO_SHARD);
+    await(run, find_unserved_writer, OUTAGE_US, "failover");
+    run->failover_step = UINT64_MAX;
+    await(run, cache_clients_problem, RECOVERY_US, "cache");
+    await(run, checks_find_disorder, RECOVERY_US, "liveness");
 }
 
 /* The other shards must serve without one, even if they restart meanwhile. */
@@ -173,7 +191,7 @@ static void begin(struct sharded *run)
     simulation_create_world(simulation);
     run->count = simulation->options->shards == 0 ? 1 : simulation->options->shards;
     run->renewed = run->down = NO_SHARD;
-    run->probe_step = UINT64_MAX;
+    run->probe_step = run->failover_step = UINT64_MAX;
     const uint32_t heartbeat_ms = (uint32_t)sharded_draw(run, 8, 15) * 10;
     run->timing = (struct kvapp_timing){
         .name = "simulated",
@@ -194,6 +212,10 @@ static void begin(struct sharded *run)
     assembler_new(run);
     cluster_clients_new(run);
     library_clients_new(run);
+    plain_clients_new(run);
+    queue_clients_new(run);
+    cache_clients_new(run);
+    pinner_new(run);
     subscribers_new(run);
     searchers_new(run);
     shard_faults_new(run);
@@ -215,6 +237,7 @@ static void end(struct sharded *run)
         }
     }
     subscribers_free(run);
+    plain_clients_free(run);
     library_clients_free(run);
     splitter_free(run);
     assembler_free(run);
@@ -233,6 +256,9 @@ void sharded_simulate(const struct simulation_options *options,
     advance(run, (uint64_t)options->duration_s * SECOND_US);
     if (!ret_result->failed) {
         recover(run);
+    }
+    if (!ret_result->failed) {
+        survive_failover(run);
     }
     if (!ret_result->failed) {
         survive_outage(run);
