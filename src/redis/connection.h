@@ -67,18 +67,16 @@ struct redis_transaction {
     uint32_t admin_count; /* queued requests for which redis_is_administrative holds */
     uint8_t database;     /* for the next queued request, after any queued SELECT */
     struct watched_keys watched;
-    size_t size_max;       /* of its commands: the highest limit on requests since MULTI */
-    size_t granted;        /* the transaction_memory that it may use without another check */
-    bool is_aborted;       /* A queued request was invalid, so EXEC fails. */
-    bool has_failed_watch; /* WATCH or KV.FENCE failed, so the next EXEC fails. */
-    bool has_search;       /* A queued command has READS_INDEX. */
-    bool has_new_rules;    /* The rules of the user have changed since MULTI. */
-    bool has_slot;         /* With shards: a queued request has a key, */
-    uint16_t slot;         /* and this is its hash slot. */
-    bool spans_slots;      /* Its keys have several slots, which only loose keys may. */
-    bool has_strict_key;   /* One is not loose. */
-    /* While keys are watched at a port that forwards: */
-    uint16_t watched_slot;
+    size_t size_max;        /* of its commands: the highest limit on requests since MULTI */
+    size_t granted;         /* the transaction_memory that it may use without another check */
+    bool is_aborted;        /* A queued request was invalid, so EXEC fails. */
+    bool has_failed_watch;  /* WATCH or KV.FENCE failed, so the next EXEC fails. */
+    bool has_search;        /* A queued command has READS_INDEX. */
+    bool has_new_rules;     /* The rules of the user have changed since MULTI. */
+    bool has_slot;          /* With shards: a queued request has a key, */
+    uint16_t slot;          /* and this is its hash slot. */
+    bool spans_slots;       /* Its keys have several slots, which only loose keys may. */
+    bool has_strict_key;    /* One is not loose. */
     uint64_t relayed_watch; /* see tunnel_watch_revision in shards/proxy; 0: none is relayed */
 };
 

@@ -33,6 +33,12 @@ bool watched_keys_has(const struct watched_keys *keys, uint8_t database, struct 
     return false;
 }
 
+struct slice watched_keys_newest(const struct watched_keys *keys, uint8_t *ret_database)
+{
+    *ret_database = keys->newest->database;
+    return slice_of(keys->newest->name, keys->newest->size);
+}
+
 void watched_keys_add(struct watched_keys *keys, uint8_t database, struct slice name,
                       uint64_t revision)
 {

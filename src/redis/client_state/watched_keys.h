@@ -50,6 +50,8 @@ void watched_keys_add(struct watched_keys *keys, uint8_t database, struct slice 
 void watched_keys_add_absent(struct watched_keys *keys, struct front *front, uint8_t database,
                              struct slice name);
 bool watched_keys_has(const struct watched_keys *keys, uint8_t database, struct slice name);
+/* Returns the name of the last key that was added. There must be one. */
+struct slice watched_keys_newest(const struct watched_keys *keys, uint8_t *ret_database);
 
 /* Appends a guard for each key. A guard that fails skips the remaining guards, and the
  * `command_count` commands after them. `kv` is the server's current store. */

@@ -15,6 +15,14 @@ static bool is_here(const struct shards *shards, unsigned scope)
 
 /* ---- transactions ---- */
 
+/* It is not stored, since WATCH may be older than the first split or a change of the pins. */
+static unsigned watched_slot(const struct handler_call *call)
+{
+    uint8_t database;
+    const struct slice key = watched_keys_newest(&call->redis->transaction.watched, &database);
+    return database != 0 ? SLOT_OF_FIRST_SHARD : pins_slot(&call->front->shards->pins, key);
+}
+
 /* Adds a queued request to what the transaction uses. Returns whether that is still allowed. */
 static bool add_queued(const struct handler_call *call, unsigned scope)
 {
@@ -26,7 +34,7 @@ static bool add_queued(const struct handler_call *call, unsigned scope)
     if (scope_is_slot(scope)) {
         const uint16_t slot = (uint16_t)(scope - 1);
         transaction->spans_slots |= (transaction->has_slot && slot != transaction->slot) ||
-                                    (is_watching && slot != transaction->watched_slot);
+                                    (is_watching && slot != watched_slot(call));
         transaction->has_slot = true;
         transaction->slot = slot;
     } else {
@@ -40,15 +48,15 @@ static bool add_queued(const struct handler_call *call, unsigned scope)
 }
 
 /* The same for WATCH and KV.FENCE, which may also come after queued requests. */
-static bool add_watched(struct redis_transaction *transaction, unsigned scope)
+static bool add_watched(const struct handler_call *call, unsigned scope)
 {
+    struct redis_transaction *transaction = &call->redis->transaction;
     const uint16_t slot = (uint16_t)(scope - 1);
     if (transaction->spans_slots || (transaction->has_slot && slot != transaction->slot) ||
-        (transaction->watched.count > 0 && slot != transaction->watched_slot)) {
+        (transaction->watched.count > 0 && slot != watched_slot(call))) {
         return false;
     }
     transaction->relayed_watch = transaction->watched.count > 0 ? transaction->relayed_watch : 0;
-    transaction->watched_slot = slot;
     return true;
 }
 
@@ -59,7 +67,7 @@ static void route_exec(const struct handler_call *call)
     record->scope = transaction->spans_slots ? SCOPE_KEYS : SCOPE_ANY;
     record->is_relayed = transaction->watched.count > 0 &&
                          (transaction->relayed_watch != 0 ||
-                          !is_here(call->front->shards, scope_of_slot(transaction->watched_slot)));
+                          !is_here(call->front->shards, scope_of_slot(watched_slot(call))));
 }
 
 /* ---- requests ---- */
@@ -103,7 +111,7 @@ enum redis_taken proxy_route(const struct handler_call *call)
     unsigned scope = scope_of(shards, call->row, call->request, redis_database(redis));
     if (scope < SCOPE_CROSS_SLOT &&
         !(id == REDIS_WATCH || id == REDIS_KV_FENCE
-              ? add_watched(&redis->transaction, scope)
+              ? add_watched(call, scope)
               : redis->mode != REDIS_MODE_MULTI || add_queued(call, scope))) {
         scope = SCOPE_CROSS_SLOT;
     }
