@@ -36,6 +36,7 @@ void proxy_link_lost(struct link *link);
 
 /* Decides where a request runs, or rejects it: routes.c. */
 enum redis_taken proxy_route(const struct handler_call *call);
+bool proxy_may_use_batch(struct client_connection *connection);
 void proxy_reset(struct client_connection *connection);
 void proxy_closed(struct client_connection *connection);
 

@@ -132,6 +132,33 @@ enum redis_taken proxy_route(const struct handler_call *call)
     return REDIS_NOT_HANDLED;
 }
 
+/* A request such as KEYS may wait so long that the first split overtakes it. It names no key, so
+ * the store would not refuse it, and the reply would lack the new shard. */
+bool proxy_may_use_batch(struct client_connection *connection)
+{
+    struct shards *shards = connection->front->shards;
+    struct pipeline_batch *batch = &redis_of(connection)->batch;
+    const struct map *map = shards->is_sharded ? NULL : view_map(connection->front->node);
+    if (map != NULL && map->shard.is_set) {
+        shards_refresh(shards);
+    }
+    if (!route_forwards(connection) || shards->directory == NULL ||
+        (batch->traits & TRAIT_RELAYED) != 0) {
+        return true;
+    }
+    struct redis_request *requests = pipeline_batch_requests(batch);
+    for (size_t i = batch->answered; i < pipeline_batch_count(batch);
+         i += 1 + requests[i].queued_count) {
+        if (requests[i].scope == SCOPE_UNKNOWN && requests[i].form.count > 0 &&
+            requests[i].kind != REPLY_EXEC && scope_merge(requests[i].form.row) != MERGE_NONE) {
+            requests[i].traits |= TRAIT_RELAYED;
+            pipeline_batch_tidy(batch);
+            return false;
+        }
+    }
+    return true;
+}
+
 /* A large value is normally uploaded to this shard while it arrives. */
 bool routes_need_whole(struct client_connection *connection, const struct resp_request *beginning)
 {

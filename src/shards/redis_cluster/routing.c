@@ -229,6 +229,7 @@ const struct redis_hooks shards_hooks = {
     .watches = watches,
     .before = before,
     .taken = taken,
+    .may_use_batch = proxy_may_use_batch,
     .submit = submit,
     .redirect_batch = moved_redirect_batch,
 };
