@@ -207,10 +207,11 @@ def an_import_assembles_a_large_value_where_its_key_belongs(env: Environment) ->
     spread, pinned = shards.key_of(1, "rq"), shards.key_of(1, "job:")
     pins(shards, "pin", spread + ":", "pin", "job:")
     elements = [os.urandom(100_000) for _ in range(30)]
-    redis.send(*[("RPUSH", name, *elements) for name in (spread, pinned)], ("SAVE",))
-    done = env.run("import", "--cluster", shards.clusters[1].text,
-                   os.path.join(redis.folder, "dump.rdb"), timeout=90)
-    expect_equal(done.returncode, 0, done)
+    for name in spread, pinned:  # No request for the first is redirected.
+        redis.send(("FLUSHALL",), ("RPUSH", name, *elements), ("SAVE",))
+        done = env.run("import", "--cluster", shards.clusters[1].text,
+                       os.path.join(redis.folder, "dump.rdb"), timeout=90)
+        expect_equal(done.returncode, 0, done)
     expect_equal([stored(shards, 0), stored(shards, 1)], [[pinned], [spread]])
 
 

@@ -273,7 +273,9 @@ static bool begin_large(struct importing *importing)
     const struct rdb_key *key = importing->key;
     const struct command stat = command_read_key((uint8_t)key->database, key->name, false);
     struct kvapp_reply reply;
-    import_name_unfinished(keys, key->name, &importing->unfinished);
+    if (!import_name_unfinished(keys, key->name, &importing->unfinished)) {
+        return false;
+    }
     if (import_may_overwrite(keys)) {
         return true;
     }
@@ -433,7 +435,9 @@ static bool put_large_string(struct importing *importing, struct slice value)
         .expiry = {key->expires_ms == 0 ? EXPIRY_NEVER : EXPIRY_AT, (int64_t)key->expires_ms},
     };
     if (import_has_guard(keys)) {
-        import_name_unfinished(keys, key->name, &importing->unfinished);
+        if (!import_name_unfinished(keys, key->name, &importing->unfinished)) {
+            return false;
+        }
         put.key = buf_slice(&importing->unfinished);
         put.expiry = (struct expiry){EXPIRY_AFTER, unfinished_ms(keys)};
         importing->has_parts = true;

@@ -133,8 +133,8 @@ bool import_fail_request(struct import_keys *keys, int status);
 
 /* Appends the name of the temporary key for a large value. It begins like `key`, for the
  * user's key patterns, and has its slot even without shards, because a split may come before the
- * rename. */
-void import_name_unfinished(const struct import_keys *keys, struct slice key, struct buf *out);
+ * rename. Returns false if the import has failed. */
+bool import_name_unfinished(struct import_keys *keys, struct slice key, struct buf *out);
 
 /* Calls `step` with keys->client set to each shard's client, or just once for a cluster without
  * shards or for the option --shard. Stops at the first refusal or failure, and returns it. The

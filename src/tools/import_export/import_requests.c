@@ -112,8 +112,12 @@ static void choose_separator(const struct pins *pins, struct slice key, struct b
     }
 }
 
-void import_name_unfinished(const struct import_keys *keys, struct slice key, struct buf *out)
+bool import_name_unfinished(struct import_keys *keys, struct slice key, struct buf *out)
 {
+    /* The client learns of shards and their pins only when it asks, or is redirected. */
+    if (!count_shards(keys)) {
+        return false;
+    }
     enum { NUMBER_SIZE = sizeof "-000000" - 1, NUMBERS = 1000 * 1000 };
     const unsigned slot = key_slot(key);
     const size_t room = SHORT_KEY_SIZE_MAX - (sizeof unfinished_suffix - 1) - NUMBER_SIZE;
@@ -130,6 +134,7 @@ void import_name_unfinished(const struct import_keys *keys, struct slice key, st
         out->size = size;
         buf_print(out, "-%06u", number);
     }
+    return true;
 }
 
 /* A child that was split off before the step has not inherited its effect. Only the leader of the
