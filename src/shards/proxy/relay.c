@@ -237,6 +237,7 @@ static void begin_round(struct relay *relay)
     relay->next_job = 0;
     relay->retry_ms = 0;
     relay->has_moved = false;
+    relay->has_replies &= !batch_of(relay)->is_blocking; /* Its only reply was a redirection. */
     if (shards == 0) {
         relay_mark_due(relay);
         node_wake(relay->connection->front->node);
