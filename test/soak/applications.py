@@ -12,7 +12,8 @@ import threading
 import time
 
 import table_requests
-from clients import FORMS, Client, Console, Etcd, Redis, Request, error_of, invites_retry
+from clients import (FORMS, Client, Console, Etcd, PlainClient, Redis, Request, error_of,
+                     invites_retry)
 from deployment import Deployment
 
 BATCH_BYTES = 256 << 10
@@ -29,8 +30,9 @@ class Application:
     def __init__(self, site: Deployment, chance: random.Random, shard: int) -> None:
         self.site, self.chance = site, chance
         self.tag = site.draw_tag(shard, chance)
-        self.client = Client(site, chance.choice(site.data_members(shard)), self.name, self.tag,
-                             self.user)
+        kind = PlainClient if site.setup.has_plain_clients else Client
+        self.client = kind(site, chance.choice(site.data_members(shard)), self.name, self.tag,
+                           self.user)
 
     def load(self, size: int) -> None:
         """Stores about so many bytes, unless the cluster is full earlier."""

@@ -3,6 +3,7 @@
 import base64
 import http.client
 import json
+import random
 import select
 import socket
 import urllib.parse
@@ -92,8 +93,11 @@ class Redis(Waiter):
             self.connection.close()
             self.connection = None
 
+    def connect(self) -> resp.Connection:
+        return self.site.connect(self.member, self.user)
+
     def exchange(self, requests: Sequence[Request]) -> list[Any]:
-        self.connection = self.connection or self.site.connect(self.member, self.user)
+        self.connection = self.connection or self.connect()
         self.connection.send(b"".join(resp.encode(*words) for words in requests))
         self.wait_for_reply(self.connection.socket)
         return [self.connection.receive() for _ in requests]
@@ -174,6 +178,26 @@ class Client(Redis):
             self.counter.refused(error_of(reply))
         else:
             self.counter.unknown()
+
+
+class PlainClient(Client):
+    """
+    Connects to the client port of any data member of any shard, and is never redirected. `member`
+    only tells the actions which shard has its keys.
+    """
+
+    def connect(self) -> resp.Connection:
+        entry = random.choice([member for member in self.site.members if member.has_data])
+        return self.site.connect(entry, self.user, is_plain=True)
+
+    def pipeline(self, requests: Sequence[Request]) -> list[Any]:
+        for shard, slots in enumerate(self.site.slots):
+            if slot_of(self.tag) in slots:
+                self.member = next(iter(self.site.data_members(shard)), self.member)
+        return super().pipeline(requests)
+
+    def follow(self, address: str) -> None:
+        self.site.timeline.violate(6, f"a plain client was redirected to {address}")
 
 
 class Console(Client):

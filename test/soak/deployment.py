@@ -203,9 +203,9 @@ class Deployment:
         self.passwords[name] = self.json("user", "add", name)["password"]
         self.terminal.run("client", "acl", "setuser", name, *rules)
 
-    def connect(self, member: Member, user: str = "app") -> resp.Connection:
-        """With shards, the connection serves only the member's own shard."""
-        address = member.direct_address if self.slots else member.client_address
+    def connect(self, member: Member, user: str = "app", is_plain: bool = False) -> resp.Connection:
+        """Unless it is plain, the connection serves only the member's own shard."""
+        address = member.direct_address if self.slots and not is_plain else member.client_address
         connection = resp.Connection(address, TIMEOUT_S, tls=self.tls)
         with contextlib.ExitStack() as on_failure:
             on_failure.enter_context(connection)

@@ -12,12 +12,14 @@ from timeline import Setup
 
 STEPS = 3
 SHARDS = (0,) * 8 + (2, 3)
+PLAIN = "plain"
 STANDBY = "standby"
 STANDBY_SHARDS = (None, None, None, 0, 2, 3)
 DELAYS_S = (0, 0, 0.2, 0.5, 2)
 NOT_WITH_SHARDS = dict.fromkeys(("report_in_transaction", "searches_in_transactions"),
                                 "shards refuse a search in a transaction")
 ONLY_WITH_SHARDS = {"move": "a cluster without shards replaces its members instead",
+                    PLAIN: "all clients are plain without shards",
                     STANDBY: "the tests of migrations cover a standby site without shards",
                     **dict.fromkeys(("split", "split_onto_known"),
                                     "the applications use hash tags only with shards")}
@@ -47,6 +49,7 @@ class Plan(NamedTuple):
         return list(dict.fromkeys([application.name for application in self.applications]
                                   + [event.action.name for step in self.all_steps()
                                      for event in step]
+                                  + [PLAIN] * self.setup.has_plain_clients
                                   + [STANDBY] * (self.standby is not None)))
 
     def __str__(self) -> str:
@@ -82,6 +85,8 @@ def draw(seed: int, memory_mib: int | None = None, mode: str | None = None,
     drawn_mib, drawn_mode = chance.choice((128, 128, 128, 192)), chance.choice(("store", "cache"))
     setup = Setup(memory_mib or drawn_mib, (mode or drawn_mode) == "cache", chance.random() < 0.4,
                   chance_of(seed, "shards").choice(SHARDS) if shards is None else shards)
+    if is_possible(PLAIN, setup) and (only is None or PLAIN in only):
+        setup = setup._replace(has_plain_clients=chance_of(seed, PLAIN).random() < 0.5)
     policy = chance.choice(("allkeys-lru", "allkeys-lfu"))
     options = ["--io", chance.choice(("auto", "portable")),
                "--segment-size", chance.choice(("4M", "4M", "16M")),

@@ -22,7 +22,7 @@ from applications import APPLICATIONS
 from known_failures import KnownFailure, read_known_failures
 from namespaces import enter_namespaces, need_namespaces
 from nightly import duration
-from plan import NOT_WITH_SHARDS, ONLY_WITH_SHARDS, STANDBY, Plan, draw
+from plan import NOT_WITH_SHARDS, ONLY_WITH_SHARDS, PLAIN, STANDBY, Plan, draw
 from promises import violations
 from results import STATUS_SKIPPED
 from rounds import Result, run_round
@@ -35,7 +35,7 @@ LOG_LINES = 12
 
 
 def names(text: str) -> list[str]:
-    known = [one.name for one in (*APPLICATIONS, *ACTIONS)] + [STANDBY]
+    known = [one.name for one in (*APPLICATIONS, *ACTIONS)] + [PLAIN, STANDBY]
     if unknown := set(text.split(",")) - set(known):
         raise argparse.ArgumentTypeError(
             f"{', '.join(sorted(unknown))} is unknown; choose from {', '.join(known)}")

@@ -26,11 +26,13 @@ class Setup(NamedTuple):
     is_cache: bool
     has_witness: bool  # in each shard
     shards: int = 0  # before any split
+    has_plain_clients: bool = False  # The applications use the client ports of all shards.
 
     def __str__(self) -> str:
         return (f"{'cache' if self.is_cache else 'store'} of {self.memory_mib} MiB"
                 + (" with a witness" if self.has_witness else "")
-                + (f" in each of {self.shards} shards" if self.shards else ""))
+                + (f" in each of {self.shards} shards" if self.shards else "")
+                + (", with plain clients" if self.has_plain_clients else ""))
 
     @property
     def capacity(self) -> int:
