@@ -177,6 +177,11 @@ bool redis_batch_has_room(const struct redis_connection *redis, size_t commands_
     return has_room(redis, commands_size);
 }
 
+static bool is_flush(const struct command_row *row)
+{
+    return strcmp(row->name, "flushall") == 0 || strcmp(row->name, "flushdb") == 0;
+}
+
 static enum redis_taken take_for_store(struct client_connection *connection,
                                        const struct resp_request *request,
                                        const struct resp_writer *writer)
@@ -204,6 +209,9 @@ static enum redis_taken take_for_store(struct client_connection *connection,
         return REDIS_NEXT_BATCH;
     }
     batch->is_blocking = blocks;
+    if (is_alone && is_flush(row)) {
+        redis->request.traits |= TRAIT_FLUSHES | TRAIT_APPLIED_HERE;
+    }
     /* The next requests are subject to the new rules and settings. */
     batch->is_complete = is_alone || (redis->request.traits & TRAIT_APPLIED_HERE) != 0;
     return REDIS_TAKEN;

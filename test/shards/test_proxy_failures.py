@@ -136,6 +136,20 @@ def clients_from_before_the_first_split_notice_none(env: Environment) -> None:
 
 
 @case()
+def a_flush_at_a_server_that_missed_the_first_split_reaches_both_shards(env: Environment) -> None:
+    shards = Shards(env, 0, 3).start()
+    late = shards.clusters[0].followers()[0]
+    with resp.Connection(late.client_address) as plain:
+        plain.pipeline([("SET", f"key{index}", 1) for index in range(100)])
+        late.pause()
+        plain.send(resp.encode("FLUSHALL"))
+        shards.split(0)
+        late.resume()
+        expect_equal(plain.receive(), b"OK")
+        expect_equal(plain.ask("DBSIZE"), 0)
+
+
+@case()
 def a_watch_that_is_lost_aborts_its_transaction(env: Environment) -> None:
     shards = Shards(env, 2, 3).start()
     key = shards.key_of(1)

@@ -66,6 +66,9 @@ bool moved_redirect_batch(struct client_connection *connection)
     if (shards->directory == NULL) {
         return false;
     }
+    if ((batch->traits & TRAIT_FLUSHES) != 0) {
+        return !proxy_may_use_batch(connection);
+    }
     const struct shard_state own = own_slots(shards);
     bool has_redirected = false;
     size_t offset = batch->answered_size;

@@ -169,8 +169,9 @@ static void execute_kv_evict(struct store *store, struct reader *arguments, stru
 /* ---- rows ---- */
 
 #define LIKE_FLUSHDB                                                                               \
-    .arity = -1, .flags = ROW_WRITES, .group = "server", .complexity = "O(N), N keys",             \
-    .syntax = "[ASYNC | SYNC]", .categories = "keyspace dangerous", .render = render_ok
+    .arity = -1, .flags = ROW_WRITES | ROW_SCANS_KEYS, .group = "server",                          \
+    .complexity = "O(N), N keys", .syntax = "[ASYNC | SYNC]", .categories = "keyspace dangerous",  \
+    .render = render_ok
 #define LIKE_SORT                                                                                  \
     .arity = -2, .elements.are_returned = true, .group = "generic", .complexity = "O(n log n)",    \
     .categories = "set sortedset list dangerous", .execute = ON_SERVER(features_sort)
