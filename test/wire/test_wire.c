@@ -289,7 +289,7 @@ static bool ends_open(const struct message *message)
            (message->kind == MESSAGE_MEMORY && message->memory.system_free != 0) ||
            (message->kind == MESSAGE_COPY_RESPONSE && message->copy_answer.has_limits) ||
            message->kind == MESSAGE_OBSTACLE_NOTICE || message->kind == MESSAGE_REVOKED_KEYS ||
-           message->kind == MESSAGE_INTRODUCTION ||
+           message->kind == MESSAGE_INTRODUCTION || message->kind == MESSAGE_TUNNEL ||
            (message->kind == MESSAGE_ADMISSION_REQUEST && message->admission.only_asks) ||
            (message->kind == MESSAGE_SPLIT_NOTICE && message->split.disk_capacity != 0) ||
            (message->kind == MESSAGE_SHARD_PAGE_REQUEST && message->page_request.base != 0) ||
