@@ -78,6 +78,7 @@ redis_sources = files(
     'large_requests/reply_stream.c',
     'large_requests/upload.c',
     'pubsub/cmd_pubsub.c',
+    'pubsub/confirmation.c',
     'pubsub/large_publish.c',
     'pubsub/message_queue.c',
     'pubsub/pubsub.c',

@@ -54,6 +54,37 @@ def whoever_publishes_after_the_confirmation_reaches_the_subscriber(env):
 
 
 @case(timeout=30)
+def a_subscription_takes_effect_while_an_earlier_one_awaits_a_stalled_server(env):
+    """Celery awaits no confirmation. A PUBLISH that overtakes its SUBSCRIBE makes it hang."""
+    cluster = connected(env)
+    server, stalled = cluster.wait_leader(), cluster.followers()[0]
+    with resp.Connection(server.client_address) as subscriber:
+        stalled.pause()
+        subscriber.send(resp.encode("SUBSCRIBE", "a") + resp.encode("SUBSCRIBE", "b"))
+        for request in ["UNSUBSCRIBE", "a"], ["SUBSCRIBE"], ["SUBSCRIBE", "c"], ["PING"]:
+            subscriber.send(resp.encode(*request))
+        wait_until(lambda: publish(server, "c", "early") == 1, 5, "the last subscription")
+        expect(subscriber.is_silent(0.01), "it has waited for the first confirmation")
+        replies = [subscriber.receive() for _ in range(7)]
+        stalled.resume()
+    expect(isinstance(replies.pop(3), resp.Error), "the invalid request", replies)
+    expect_equal(replies, [[b"subscribe", b"a", 1], [b"subscribe", b"b", 2],
+                           [b"unsubscribe", b"a", 1], [b"subscribe", b"c", 2],
+                           [b"message", b"c", b"early"], [b"pong", b""]])
+
+
+@case(timeout=30)
+def each_pipelined_confirmation_means_that_all_servers_know(env):
+    cluster = connected(env)
+    with resp.Connection(cluster.servers[0].client_address) as subscriber, \
+            resp.Connection(cluster.servers[1].client_address) as other:
+        subscriber.send(b"".join(resp.encode("SUBSCRIBE", number) for number in range(500)))
+        for number in range(500):
+            expect_equal(subscriber.receive(), [b"subscribe", b"%d" % number, number + 1])
+            expect_equal(other.ask("PUBSUB", "NUMSUB", number)[1], 1, "subscribers elsewhere")
+
+
+@case(timeout=30)
 def patterns_and_shard_channels_have_their_own_messages(env):
     cluster = connected(env)
     one, other, third = cluster.servers

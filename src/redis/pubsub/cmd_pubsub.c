@@ -1,20 +1,15 @@
 /*
  * Redis's "pubsub" commands. pubsub.c delivers the messages. A row's variant is the channel_kind.
- *
- * A SUBSCRIBE is confirmed when all connected servers know of it, or after a second. So whoever
- * publishes after the confirmation, on any server, reaches the subscriber. Within EXEC nothing can
- * wait, so the confirmation is sent immediately.
  */
 #include "redis/pubsub/pubsub.h"
 
 #include "base/glob.h"
 #include "redis/execute.h"
+#include "redis/pubsub/confirmation.h"
 #include "redis/pubsub/large_publish.h"
 #include "redis/state/message_limit.h"
 #include "server/connections/front.h"
 #include "server/route.h"
-
-enum { CONFIRMATION_MS = 1000 };
 
 static struct subscriptions *subscriptions_of(const struct front *front)
 {
@@ -101,28 +96,6 @@ static void tell_shards(const struct handler_call *call, struct slice name, bool
     }
 }
 
-static bool is_known_everywhere(struct client_connection *connection)
-{
-    return redis_is_mirrored(connection) &&
-           pubsub_peers_know(connection->front, redis_of(connection)->pubsub->version);
-}
-
-static bool may_confirm(struct client_connection *connection)
-{
-    return front_now_ms(connection->front) >= redis_of(connection)->deadline_ms ||
-           is_known_everywhere(connection);
-}
-
-/* Sends the confirmation, and behind it the messages that have come meanwhile. */
-static void confirm(struct client_connection *connection)
-{
-    struct pubsub_client *client = redis_of(connection)->pubsub;
-    pubsub_confirm(client);
-    client->is_waiting = false;
-    redis_answer_late(connection); /* with no text, since the confirmation is held */
-    pubsub_send_held(client);
-}
-
 /* The other servers store the channels, too, so the limit does not depend on free memory. */
 static bool has_memory(const struct front *front, const struct slice *names, size_t count)
 {
@@ -162,17 +135,7 @@ static void cmd_subscribe(const struct handler_call *call)
         tell_shards(call, names[i], true);
         put_confirmation(call, subscriber, &names[i]);
     }
-    redis->pubsub->version = subscriptions->version;
-    if (redis->is_executing_local || is_known_everywhere(call->connection)) {
-        pubsub_confirm(redis->pubsub);
-        redis->batch.is_complete = true; /* Messages must not come before the confirmation. */
-    } else {
-        static const struct redis_wait for_servers = {.is_over = may_confirm, .end = confirm};
-        buf_append_slice(&redis->pubsub->held, buf_slice(call->writer->out));
-        buf_clear(call->writer->out);
-        redis->pubsub->is_waiting = true;
-        redis_wait(call->connection, &for_servers, front_now_ms(call->front) + CONFIRMATION_MS);
-    }
+    confirmation_begin(call);
     pubsub_update_mode(redis);
     node_wake(call->front->node); /* pubsub_step tells the other servers. */
 }
@@ -222,13 +185,6 @@ static void cmd_publish(const struct handler_call *call)
 }
 
 /* ---- taking requests ---- */
-
-static bool changes_subscriptions(const struct command_row *row)
-{
-    const enum redis_id id = redis_id(row);
-    return id == REDIS_SUBSCRIBE || id == REDIS_PSUBSCRIBE || id == REDIS_SSUBSCRIBE ||
-           id == REDIS_UNSUBSCRIBE || id == REDIS_PUNSUBSCRIBE || id == REDIS_SUNSUBSCRIBE;
-}
 
 static bool has_turn(struct client_connection *connection)
 {
@@ -314,6 +270,7 @@ static void taken(const struct handler_call *call)
         changes_subscriptions(record->form.row)) {
         record->is_silent = call->writer->out->size > 0 && call->writer->out->data[0] == '-';
     }
+    confirmation_keep_order(call);
 }
 
 static bool is_subscribed(const struct redis_connection *redis)

@@ -32,6 +32,8 @@ struct pubsub_client {
     size_t held_shared_size; /* and their size */
     uint64_t version; /* The client waits until other servers know the subscriptions up to here, */
     bool is_waiting;  /* and has no confirmation yet. */
+    uint64_t oldest_version; /* of the first SUBSCRIBE whose confirmation is held, */
+    uint64_t oldest_ms;      /* and when it arrived */
 };
 
 /* A server to which this one is connected. */
@@ -170,8 +172,9 @@ void pubsub_peers_lost(struct front *front, uint64_t id);
 /* Sends a message to a server. Returns false if the server is not connected or does not keep up. */
 bool pubsub_peers_send(struct front *front, uint64_t id, const struct pubsub_message *message);
 
-/* Whether all connected servers know the subscriptions up to this version. */
-bool pubsub_peers_know(const struct front *front, uint64_t version);
+/* Whether all connected servers know the subscriptions up to this version. Servers whose known
+ * version is less than `ignored_below` do not count. */
+bool pubsub_peers_know(const struct front *front, uint64_t version, uint64_t ignored_below);
 
 /* Whether a server has to catch up before clients should publish more. */
 bool pubsub_peers_are_full(struct front *front);

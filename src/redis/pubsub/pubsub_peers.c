@@ -236,11 +236,12 @@ bool pubsub_peers_send(struct front *front, uint64_t id, const struct pubsub_mes
     return out != NULL;
 }
 
-bool pubsub_peers_know(const struct front *front, uint64_t version)
+bool pubsub_peers_know(const struct front *front, uint64_t version, uint64_t ignored_below)
 {
     const struct pubsub *pubsub = pubsub_of(front);
     for (size_t i = 0; i < pubsub->peer_count; i++) {
-        if (pubsub->peers[i].id != 0 && pubsub->peers[i].known_version < version) {
+        const uint64_t known = pubsub->peers[i].known_version;
+        if (pubsub->peers[i].id != 0 && known < version && known >= ignored_below) {
             return false;
         }
     }
