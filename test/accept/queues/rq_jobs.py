@@ -10,6 +10,7 @@ import rq
 import redis
 
 PATIENCE_S = 90
+BACKLOG_MAX = 5  # On a busy machine, the worker is slower than the producer.
 
 
 def work(number: int) -> None:
@@ -24,6 +25,8 @@ def main() -> None:
         return
     number, job = 0, None
     while not select.select([sys.stdin], [], [], 0.2)[0]:
+        if queue.count > BACKLOG_MAX:
+            continue
         # This file is main.py. A dependency makes RQ use WATCH.
         job = queue.enqueue("main.work", number, depends_on=job if number % 2 else None)
         print("added", number, flush=True)
