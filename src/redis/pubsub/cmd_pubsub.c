@@ -305,7 +305,15 @@ const struct redis_hooks pubsub_hooks = {
 static bool counts_only_own(const struct handler_call *call)
 {
     const struct shards *shards = call->front->shards;
-    return shards->has_direct_port ? call->connection->is_at_direct_port : shards->is_sharded;
+    return shards->has_direct_port ? call->connection != NULL && call->connection->is_at_direct_port
+                                   : shards->is_sharded;
+}
+
+/* A script has no connection, and gets the counts of the client port. */
+static bool counts_other_shards(const struct handler_call *call)
+{
+    return call->connection == NULL ? call->front->shards->has_direct_port
+                                    : route_forwards(call->connection);
 }
 
 static uint64_t count_subscribers(const struct handler_call *call, enum channel_kind kind,
@@ -317,7 +325,7 @@ static uint64_t count_subscribers(const struct handler_call *call, enum channel_
     }
     const struct subscriptions *foreign = &pubsub_of(call->front)->shards.foreign;
     return subscriptions_count(all, kind, name) +
-           (route_forwards(call->connection) ? subscriptions_count(foreign, kind, name) : 0);
+           (counts_other_shards(call) ? subscriptions_count(foreign, kind, name) : 0);
 }
 
 /* Returns how many channels of a kind have subscribers and match the glob, and appends their names.
@@ -328,7 +336,7 @@ static size_t list_channels(const struct handler_call *call, enum channel_kind k
     const struct subscriptions *own = subscriptions_of(call->front);
     const struct subscriptions *const tables[] = {own, &pubsub_of(call->front)->shards.foreign};
     size_t count = 0;
-    for (size_t i = 0; i < 1U + route_forwards(call->connection); i++) {
+    for (size_t i = 0; i < 1U + counts_other_shards(call); i++) {
         LIST_EACH (const struct channel, channel, &tables[i]->active[kind], active) {
             const struct slice name = channel_name(channel);
             const bool is_listed = tables[i] == own
