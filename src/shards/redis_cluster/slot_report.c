@@ -4,6 +4,7 @@
 #include "base/slots.h"
 #include "redis/replicas/replication.h"
 #include "redis/state/request_slots.h"
+#include "shards/proxy/scope.h"
 #include "shards/shards.h"
 #include "shards/slot_check.h"
 #include "store/slots/pin_commands.h"
@@ -23,10 +24,11 @@ static struct slot_source client_of(const struct handler_call *call)
 
 static enum redis_taken check_span(const struct handler_call *call, enum slot_problem problem)
 {
-    return call->redis->may_span_slots || !slot_report_refuses(call, problem)
-               ? REDIS_NOT_HANDLED
-               : WITH_ERROR(REDIS_REJECTED, call->writer,
-                            "CROSSSLOT Keys in request don't hash to the same slot");
+    if (call->redis->may_span_slots || !slot_report_refuses(call, problem)) {
+        return REDIS_NOT_HANDLED;
+    }
+    scope_refuses(SCOPE_CROSS_SLOT, call->writer);
+    return REDIS_REJECTED;
 }
 
 /* A single shard cannot refuse keys for their database, or for a watched key. It refuses the
