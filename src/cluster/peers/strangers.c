@@ -60,7 +60,10 @@ static void on_resolved(struct lookup *lookup, const struct io_addresses *addres
     (void)result;
     name->is_resolving = false;
     name->resolved_us = io_now_us(node->io);
-    name->addresses = addresses == NULL ? (struct io_addresses){.count = 0} : *addresses;
+    name->addresses.count = 0;
+    if (addresses != NULL) {
+        name->addresses = *addresses;
+    }
     node->shared.more_work = true;
     if (node->core.raft == NULL) {
         inbound_resume(node); /* There are no turns yet. */

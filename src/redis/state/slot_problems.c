@@ -10,41 +10,49 @@ STATIC_CHECK(SLOT_PROBLEMS <= 16, "a set has 16 bits");
     "Pin the keys, or give them the same hash tag, as in {user42}:cart and {user42}:orders."
 
 const struct slot_problem_row slot_problem_rows[SLOT_PROBLEMS] = {
-    [SLOT_CROSS_REQUEST] = {"cross-slot",
-                            "The request has keys in several slots or databases. " REMEDY},
+    [SLOT_CROSS_REQUEST] = {.name = "cross-slot",
+                            .advice =
+                                "The request has keys in several slots or databases. " REMEDY},
     [SLOT_CROSS_TRANSACTION] =
-        {"cross-slot-transaction",
-         "The transaction uses or watches keys in several slots or databases. " REMEDY},
-    [SLOT_CROSS_SCRIPT] = {"cross-slot-script",
-                           "A function, or a script with a shebang, uses several slots. " REMEDY},
+        {.name = "cross-slot-transaction",
+         .advice = "The transaction uses or watches keys in several slots or databases. " REMEDY},
+    [SLOT_CROSS_SCRIPT] =
+        {.name = "cross-slot-script",
+         .advice = "A function, or a script with a shebang, uses several slots. " REMEDY},
     [SLOT_CROSS_BATCH] =
-        {"cross-slot-batch",
-         "A native request or batch has keys that may belong to different shards. " REMEDY},
-    [SLOT_UNDECLARED_KEY] =
-        {"undeclared-key",
-         "The script uses a key that may belong to another shard than its declared keys. " REMEDY},
-    [SLOT_SORT_PATTERN] = {"sort-pattern", "A pattern of SORT names keys in other slots. " REMEDY},
-    [SLOT_CROSS_CHANNEL] = {"cross-slot-channel",
-                            "A shard channel is used together with another slot. Give all the same "
-                            "hash tag, or use separate requests."},
-    [SLOT_NO_CLUSTER] = {"no-cluster", "The script has the flag no-cluster. Make it use one slot "
-                                       "or pinned keys, and remove the flag."},
-    [SLOT_SWAPDB] =
-        {"swapdb",
-         "Database 0 cannot be swapped. Use two of the databases 1 to 15, which stay in shard 0."},
-    [SLOT_SHARED_CHANGE] = {"change-in-transaction",
-                            "Users, settings and functions cannot change in a transaction or "
-                            "script. Send the command on its own."},
-    [SLOT_SEARCH_TRANSACTION] =
-        {"search-in-transaction",
-         "A transaction or script cannot search or change an index. Send the command on its own."},
+        {.name = "cross-slot-batch",
+         .advice =
+             "A native request or batch has keys that may belong to different shards. " REMEDY},
+    [SLOT_UNDECLARED_KEY] = {.name = "undeclared-key",
+                             .advice = "The script uses a key that may belong to another shard "
+                                       "than its declared keys. " REMEDY},
+    [SLOT_SORT_PATTERN] = {.name = "sort-pattern",
+                           .advice = "A pattern of SORT names keys in other slots. " REMEDY},
+    [SLOT_CROSS_CHANNEL] =
+        {.name = "cross-slot-channel",
+         .advice = "A shard channel is used together with another slot. Give all the same "
+                   "hash tag, or use separate requests."},
+    [SLOT_NO_CLUSTER] = {.name = "no-cluster",
+                         .advice = "The script has the flag no-cluster. Make it use one slot "
+                                   "or pinned keys, and remove the flag."},
+    [SLOT_SWAPDB] = {.name = "swapdb",
+                     .advice = "Database 0 cannot be swapped. Use two of the databases 1 to 15, "
+                               "which stay in shard 0."},
+    [SLOT_SHARED_CHANGE] = {.name = "change-in-transaction",
+                            .advice =
+                                "Users, settings and functions cannot change in a transaction or "
+                                "script. Send the command on its own."},
+    [SLOT_SEARCH_TRANSACTION] = {.name = "search-in-transaction",
+                                 .advice = "A transaction or script cannot search or change an "
+                                           "index. Send the command on its own."},
     [SLOT_SEARCH_OPTION] =
-        {"search-option",
-         "FT.PROFILE and SKIPINITIALSCAN are refused. Use FT.EXPLAIN, or omit the option."},
-    [SLOT_NATIVE_RANGE] =
-        {"per-shard",
-         "The native request covers only one shard. Check that the client sends it to every shard.",
-         .is_warning = true},
+        {.name = "search-option",
+         .advice =
+             "FT.PROFILE and SKIPINITIALSCAN are refused. Use FT.EXPLAIN, or omit the option."},
+    [SLOT_NATIVE_RANGE] = {.name = "per-shard",
+                           .advice = "The native request covers only one shard. Check that the "
+                                     "client sends it to every shard.",
+                           .is_warning = true},
 };
 
 enum slot_problem slot_problem_find(struct slice name)

@@ -496,7 +496,8 @@ static struct slice choose_key(const struct division *division, struct parts par
     uint64_t count = 0;
     for (const struct request_part *part = parts.first; part != parts.end; part++) {
         const struct slice value = value_of(division, part);
-        if (value.data[0] == '$' && value.data[1] != '-' && prng_next(chance) % ++count == 0) {
+        if (value.size > 1 && value.data[0] == '$' && value.data[1] != '-' &&
+            prng_next(chance) % ++count == 0) {
             chosen = value;
         }
     }

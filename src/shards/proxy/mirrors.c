@@ -18,11 +18,12 @@ static bool concerns(const struct shards *shards, unsigned shard, enum channel_k
     }
     size_t same = 0;
     while (same < name.size && events_prefix[same] != '\0' &&
-           name.data[same] == events_prefix[same]) {
+           name.data[same] == (uint8_t)events_prefix[same]) {
         same++;
     }
-    return events_prefix[same] == '\0' || (kind == CHANNEL_PATTERN && same < name.size &&
-                                           memchr("*?[\\", name.data[same], 4) != NULL);
+    return events_prefix[same] == '\0' ||
+           (kind == CHANNEL_PATTERN && same < name.size && name.data[same] != 0 &&
+            strchr("*?[\\", name.data[same]) != NULL);
 }
 
 static bool is_broadcast(const struct redis_connection *redis)

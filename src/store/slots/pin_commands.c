@@ -133,8 +133,9 @@ static bool edit(struct store *store, struct reader *arguments, struct pin_rules
     }
     while (arguments->left > 0) {
         const struct slice word = reader_sized(arguments);
-        const struct pin_rule rule = {slice_find_word(word, pin_kind_names, PIN_KINDS),
-                                      reader_sized(arguments)};
+        const struct pin_rule rule = {
+            (enum pin_kind)slice_find_word(word, pin_kind_names, PIN_KINDS),
+            reader_sized(arguments)};
         if (slice_is_word(word, "remove")) {
             (void)pin_rules_remove(rules, rule.prefix);
         } else if (rule.kind >= PIN_KINDS) {

@@ -447,7 +447,7 @@ static void add_own_step(struct shared_history *history, const struct map *map)
         buf_put_u8(&edits, EDIT_PUT);
         put_notify(map, &edits);
     }
-    for (uint8_t kind = SETTING; kind <= CATALOG; kind++) {
+    for (uint8_t kind = SETTING; kind <= (uint8_t)CATALOG; kind++) {
         struct elements_diff diff;
         elements_diff_begin(&diff, &history->frozen[kind - SETTING],
                             &map_items(map, database_of(kind))->elements);
@@ -508,10 +508,13 @@ void shared_history_note(struct shared_history *history, const struct map *map, 
     }
     history->version = version;
     history->notify = map->notify;
-    for (uint8_t kind = SETTING; kind <= CATALOG; kind++) {
+    for (uint8_t kind = SETTING; kind <= (uint8_t)CATALOG; kind++) {
         struct elements *frozen = &history->frozen[kind - SETTING];
         elements_release(frozen->root);
-        *frozen = version == 0 ? (struct elements){0} : map_items(map, database_of(kind))->elements;
+        *frozen = (struct elements){0};
+        if (version != 0) {
+            *frozen = map_items(map, database_of(kind))->elements;
+        }
         elements_share(frozen->root);
     }
 }

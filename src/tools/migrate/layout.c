@@ -5,8 +5,9 @@
 
 void layout_set(struct layout *layout, const struct shard_directory *directory)
 {
+    static const struct pins none;
     layout->count = directory == NULL ? 1 : directory->count;
-    pins_copy(&layout->pins, directory == NULL ? &(const struct pins){0} : &directory->pins);
+    pins_copy(&layout->pins, directory == NULL ? &none : &directory->pins);
     for (unsigned slot = 0; slot <= SLOT_OF_FIRST_SHARD; slot++) {
         layout->owners[slot] = directory == NULL ? 0 : directory->owners[slot];
     }

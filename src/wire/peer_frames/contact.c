@@ -9,7 +9,8 @@ bool contact_host_is_valid(struct slice host)
 {
     bool is_valid = host.size < ADDRESS_SIZE_MAX;
     for (size_t i = 0; is_valid && i < host.size; i++) {
-        is_valid = isalnum(host.data[i]) || memchr(".-_:", host.data[i], strlen(".-_:")) != NULL;
+        is_valid =
+            isalnum(host.data[i]) || (host.data[i] != 0 && strchr(".-_:", host.data[i]) != NULL);
     }
     return is_valid;
 }

@@ -33,7 +33,7 @@ bool merge_fail_malformed(struct search *search)
 static bool read_parts(struct search *search, struct shard_hit *all, size_t *ret_count)
 {
     const struct search_parts *parts = search->merge->parts;
-    struct shard_hit hit;
+    struct shard_hit hit = {0};
     size_t count = 0;
     for (size_t i = 0; i < parts->count; i++) {
         for (struct reader body = reader_of(parts->at[i].body); body.left > 0; count++) {

@@ -86,13 +86,14 @@ static bool look_at_site(struct followers *all)
     if (!reach_node(all) || !source_ask_server(&all->node, &(unsigned){0}, &directory) ||
         directory == NULL || !shard_directory_is_related(known, directory)) {
         channel_close(&all->node);
+        free(directory);
+        return true;
     }
-    for (size_t i = 0; channel_is_up(&all->node) && i < least(all->source->count, directory->count);
-         i++) {
+    for (size_t i = 0; i < least(all->source->count, directory->count); i++) {
         const struct address_list servers = source_list_servers(&directory->rows[i]);
         publish(&all->workers[i], &servers);
     }
-    const bool is_repinned = channel_is_up(&all->node) && directory->count == all->source->count &&
+    const bool is_repinned = directory->count == all->source->count &&
                              layout_is_outdated(&all->source->layout, directory);
     free(directory);
     return !is_repinned;

@@ -117,8 +117,10 @@ static bool load_origin(struct applier *applier, struct origin *ret_origin)
     }
     struct slice rest = slice_of_string(text);
     text_copy(ret_origin->identity, RUN_ID_SIZE, text_split(&rest, ' '));
-    ret_origin->stream =
-        rest.size == 0 ? (struct position){0} : position_parse((const char *)rest.data);
+    ret_origin->stream = (struct position){0};
+    if (rest.size > 0) {
+        ret_origin->stream = position_parse((const char *)rest.data);
+    }
     return true;
 }
 
