@@ -46,16 +46,6 @@ static const char partial_text[] =
     "-UNKNOWN only some shards have confirmed the request, so it may "
     "have taken effect in part: ";
 
-static struct pipeline_batch *batch_of(const struct relay *relay)
-{
-    return &redis_of(relay->connection)->batch;
-}
-
-static struct redis_request *record_at(const struct relay *relay, size_t index)
-{
-    return &pipeline_batch_requests(batch_of(relay))[index];
-}
-
 static struct resp_request arguments_at(struct relay *relay, size_t index)
 {
     return pipeline_batch_arguments(batch_of(relay), record_at(relay, index), &relay->decoder);
@@ -167,8 +157,7 @@ static void add_guards(const struct shards *shards, struct division *division,
         guest_order_put(&division->guards, GUEST_FENCE, guard.expected_revision, 2);
         request_add(&division->guards, slice_of(&guard.database, 1));
         request_add(&division->guards, guard.key);
-        division->guard_scope = scope_of_slot(
-            guard.database != 0 ? SLOT_OF_FIRST_SHARD : pins_slot(&shards->pins, guard.key));
+        division->guard_scope = scope_of_slot(slot_of_key(shards, guard.database, guard.key));
     }
 }
 

@@ -138,6 +138,16 @@ struct relay {
     struct buf pushes;
 };
 
+static inline struct pipeline_batch *batch_of(const struct relay *relay)
+{
+    return &redis_of(relay->connection)->batch;
+}
+
+static inline struct redis_request *record_at(const struct relay *relay, size_t index)
+{
+    return &pipeline_batch_requests(batch_of(relay))[index];
+}
+
 /* ---- relay.c ---- */
 
 struct relay *relay_of(struct client_connection *connection);
@@ -292,7 +302,6 @@ enum guest_order {
     GUEST_UNSUBSCRIBE, /* the same */
     GUEST_BROADCAST,   /* whether NOLOOP is on, and the prefixes; none: BCAST is off */
     GUEST_SYNC,
-    GUEST_ORDERS,
 };
 
 /* The error for a request whose keys have moved. It has the round's id, so no script can forge it.

@@ -26,11 +26,6 @@ enum {
 static const struct redis_wait for_shards = {};
 static const struct redis_wait for_element = {.is_blocked = true};
 
-static struct pipeline_batch *batch_of(const struct relay *relay)
-{
-    return &redis_of(relay->connection)->batch;
-}
-
 static struct job *jobs_of(const struct relay *relay, size_t *ret_count)
 {
     *ret_count = relay->jobs.size / sizeof(struct job);
@@ -227,7 +222,7 @@ static void begin_round(struct relay *relay)
     struct job *jobs = jobs_of(relay, &count);
     unsigned shards = 0;
     for (size_t i = 0; i < count; i++) {
-        struct redis_request *record = &pipeline_batch_requests(batch_of(relay))[jobs[i].record];
+        struct redis_request *record = record_at(relay, jobs[i].record);
         if (!jobs[i].is_done) {
             jobs[i].shards = jobs[i].division != NULL ? division_send(relay, jobs[i].division)
                                                       : send_whole(relay, record);
@@ -250,7 +245,7 @@ static void begin_round(struct relay *relay)
 /* Only a request that a split has overtaken can be refused this late. */
 static bool refuse(struct relay *relay, size_t index)
 {
-    struct redis_request *record = &pipeline_batch_requests(batch_of(relay))[index];
+    struct redis_request *record = record_at(relay, index);
     struct buf error = {0};
     const struct resp_writer writer = {.out = &error, .version = 2};
     if ((record->traits & TRAIT_UPLOADS) != 0) {
@@ -314,7 +309,7 @@ void relay_send(struct client_connection *connection)
 /* Whether the job's reply may go straight to the client, after all earlier ones. */
 static bool is_first(const struct relay *relay, const struct job *job)
 {
-    return !relay->has_moved && !pipeline_batch_requests(batch_of(relay))[job->record].is_silent;
+    return !relay->has_moved && !record_at(relay, job->record)->is_silent;
 }
 
 /* Sends a part of a reply. Until the last one, pushes and messages are held back. */
@@ -346,7 +341,7 @@ static void answer(struct relay *relay, struct job *job, struct slice reply)
         stream(relay, job, reply, true);
         reply.size = 0;
     }
-    reply.size = is_large && pipeline_batch_requests(batch)[job->record].is_silent ? 0 : reply.size;
+    reply.size = is_large && record_at(relay, job->record)->is_silent ? 0 : reply.size;
     pipeline_batch_answer(batch, job->record, reply);
     job->is_done = true;
 }
@@ -383,7 +378,7 @@ static void limit_kept(struct relay *relay, struct tunnel *tunnel)
 /* These take a job's replies, and return the tunnel for which it must wait, or NULL. */
 static struct tunnel *take_whole(struct relay *relay, struct job *job)
 {
-    const struct redis_request *record = &pipeline_batch_requests(batch_of(relay))[job->record];
+    const struct redis_request *record = record_at(relay, job->record);
     struct tunnel *tunnel = relay->tunnels[__builtin_ctz(job->shards)];
     if (tunnel_ready_count(tunnel) == 0) {
         if (!is_first(relay, job)) {
@@ -473,7 +468,7 @@ static void give_up_moved(struct relay *relay)
     size_t count;
     struct job *jobs = jobs_of(relay, &count);
     for (struct job *job = jobs; job < jobs + count; job++) {
-        const struct redis_request *record = &pipeline_batch_requests(batch_of(relay))[job->record];
+        const struct redis_request *record = record_at(relay, job->record);
         if (job->division != NULL) {
             division_fail(job->division, error);
             finish_division(relay, job);

@@ -20,7 +20,7 @@ static unsigned watched_slot(const struct handler_call *call)
 {
     uint8_t database;
     const struct slice key = watched_keys_newest(&call->redis->transaction.watched, &database);
-    return database != 0 ? SLOT_OF_FIRST_SHARD : pins_slot(&call->front->shards->pins, key);
+    return slot_of_key(call->front->shards, database, key);
 }
 
 /* Adds a queued request to what the transaction uses. Returns whether that is still allowed. */
@@ -173,9 +173,8 @@ bool routes_need_whole(struct client_connection *connection, const struct resp_r
     }
     const struct slice key = beginning->arguments[place];
     const bool is_channel = (row->flags & ROW_PUBSUB) != 0;
-    const unsigned slot = is_channel                   ? key_slot(key)
-                          : redis_database(redis) != 0 ? SLOT_OF_FIRST_SHARD
-                                                       : pins_slot(&shards->pins, key);
+    const unsigned slot =
+        is_channel ? key_slot(key) : slot_of_key(shards, redis_database(redis), key);
     const bool is_foreign = !is_here(shards, scope_of_slot(slot));
     if (!route_forwards(connection)) {
         return is_foreign && slot == SLOT_OF_FIRST_SHARD;

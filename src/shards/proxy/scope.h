@@ -27,6 +27,12 @@ enum merge {
     MERGE_SCAN,
 };
 
+/* Databases 1 to 15 belong to shard 0. */
+static inline unsigned slot_of_key(const struct shards *shards, uint8_t database, struct slice key)
+{
+    return database != 0 ? SLOT_OF_FIRST_SHARD : pins_slot(&shards->pins, key);
+}
+
 static inline unsigned scope_of_slot(unsigned slot)
 {
     return slot + 1;
