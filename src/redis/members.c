@@ -94,11 +94,15 @@ enum slot_check_mode slot_check_mode(const struct front *front)
                : (enum slot_check_mode)kv_setting(kv, SETTING_CHECK_SLOTS)->number;
 }
 
+bool members_sees_all_shards(const struct front *front, const struct client_connection *connection)
+{
+    return connection != NULL ? route_forwards(connection) : front->shards->has_direct_port;
+}
+
 enum kvapp_redis_mode members_mode(const struct front *front,
                                    const struct client_connection *connection)
 {
-    const bool forwards =
-        connection != NULL ? route_forwards(connection) : front->shards->has_direct_port;
+    const bool forwards = members_sees_all_shards(front, connection);
     return (front->shards->is_sharded && !forwards) || slot_check_mode(front) == SLOT_CHECK_ENFORCE
                ? KVAPP_REDIS_CLUSTER
                : front->options->redis_mode;

@@ -48,6 +48,10 @@ bool members_is_master(const struct front *front);
  * loaded. */
 enum slot_check_mode slot_check_mode(const struct front *front);
 
+/* Like route_forwards, but `connection` is NULL for a script, which counts as a client of the
+ * client port. */
+bool members_sees_all_shards(const struct front *front, const struct client_connection *connection);
+
 /* Returns the option --redis-mode, or "cluster" if the connection is redirected to other shards, or
  * check-slots enforces their rules. `connection` is NULL for a script. */
 enum kvapp_redis_mode members_mode(const struct front *front,

@@ -5,6 +5,7 @@
 
 #include "base/glob.h"
 #include "redis/execute.h"
+#include "redis/members.h"
 #include "redis/pubsub/confirmation.h"
 #include "redis/pubsub/large_publish.h"
 #include "redis/state/message_limit.h"
@@ -309,13 +310,6 @@ static bool counts_only_own(const struct handler_call *call)
                                    : shards->is_sharded;
 }
 
-/* A script has no connection, and gets the counts of the client port. */
-static bool counts_other_shards(const struct handler_call *call)
-{
-    return call->connection == NULL ? call->front->shards->has_direct_port
-                                    : route_forwards(call->connection);
-}
-
 static uint64_t count_subscribers(const struct handler_call *call, enum channel_kind kind,
                                   struct slice name)
 {
@@ -325,7 +319,9 @@ static uint64_t count_subscribers(const struct handler_call *call, enum channel_
     }
     const struct subscriptions *foreign = &pubsub_of(call->front)->shards.foreign;
     return subscriptions_count(all, kind, name) +
-           (counts_other_shards(call) ? subscriptions_count(foreign, kind, name) : 0);
+           (members_sees_all_shards(call->front, call->connection)
+                ? subscriptions_count(foreign, kind, name)
+                : 0);
 }
 
 /* Returns how many channels of a kind have subscribers and match the glob, and appends their names.
@@ -336,7 +332,7 @@ static size_t list_channels(const struct handler_call *call, enum channel_kind k
     const struct subscriptions *own = subscriptions_of(call->front);
     const struct subscriptions *const tables[] = {own, &pubsub_of(call->front)->shards.foreign};
     size_t count = 0;
-    for (size_t i = 0; i < 1U + counts_other_shards(call); i++) {
+    for (size_t i = 0; i < 1U + members_sees_all_shards(call->front, call->connection); i++) {
         LIST_EACH (const struct channel, channel, &tables[i]->active[kind], active) {
             const struct slice name = channel_name(channel);
             const bool is_listed = tables[i] == own
