@@ -61,7 +61,7 @@ static bool replace(struct contacts *contacts, struct contact *old, const struct
     return differs;
 }
 
-/* A full list has former members, of which a disconnected one makes room. */
+/* If the list is full, the contact replaces that of a disconnected former member. */
 static void store(struct front *front, const struct contact *contact)
 {
     struct contact_list *list = &front->redis->contacts->list;
@@ -110,7 +110,7 @@ static struct contact own_contact(const struct front *front, bool has_served)
 static void tell(struct front *front, struct contact_peer *peer)
 {
     if (view_of_member(front->node, peer->id).peer.protocol < LEVEL_CONTACTS) {
-        store(front, &(struct contact){.id = peer->id, .serves = true}); /* It cannot say so. */
+        store(front, &(struct contact){.id = peer->id, .serves = true}); /* 0.8 sends none. */
         return;
     }
     struct send_buffer *out = peers_send_buffer(front->peers, peer->id);

@@ -98,7 +98,8 @@ static bool is_due(const struct kvapp_node *node)
         return true;
     }
     /* The entries from before the restart come first. In a full store, their deletes would have to
-     * wait until the snapshot is written. A restart leads through the peak, so that must fit. */
+     * wait until the snapshot is written. A restart needs the peak memory since the last
+     * snapshot, so a new one is due if that no longer fits. */
     return applied >= least(node->core.recovered_index, node->core.commit_index) &&
            (applied - newest >= node->options.snapshot_entries || log_is_long(node) ||
             memory_has_shrunk_below(&node->memory, node->snapshot->memory_peak));

@@ -38,7 +38,7 @@ void carrier_has_status(struct carrier *carrier)
     carrier->is_ready = true;
 }
 
-/* Dials the leader, and leaves one that has a successor. */
+/* Connects to the shard's leader, and closes the link to a former leader. */
 static void follow_leader(struct proxy *proxy, unsigned shard, uint64_t now_ms)
 {
     struct carrier *carrier = &proxy->carriers[shard];

@@ -26,7 +26,7 @@ struct carrier {
     uint64_t lost_ms;    /* since when it is not ready */
     struct list tunnels; /* all to that shard */
     struct list waiting; /* those that cannot send now */
-    /* The replies to blocking commands up to this entry have arrived, since it is seconds old. */
+    /* This log entry is seconds old, so all replies to blocking commands up to it have arrived. */
     uint64_t settled_index;
     uint64_t settling_index; /* the next one, */
     uint64_t settling_ms;    /* from this time on */
@@ -81,7 +81,7 @@ struct tunnel {
     bool has_watch;
     bool has_copies;     /* It tracks the keys that the client has read. */
     bool is_mirror;      /* It listens for the client, so the tunnel is kept open: mirrors.c. */
-    bool needs_sync;     /* A change of that has no SYNC after it yet. */
+    bool needs_sync;     /* No GUEST_SYNC follows the last change of the mirror yet. */
     bool owes_flush;     /* The client has missed invalidations until that SYNC. */
     uint32_t sync_count; /* without a reply */
 
@@ -181,7 +181,7 @@ bool division_take(struct relay *relay, struct division *division, struct tunnel
 bool division_is_done(struct relay *relay, struct division *division);
 /* Ends the unfinished parts with an error. */
 void division_fail(struct division *division, struct slice error);
-/* Appends the reply. That to an executed transaction is left in the batch instead. */
+/* Appends the reply. The replies of an executed transaction are stored in the batch instead. */
 void division_finish(struct relay *relay, struct division *division, struct buf *out);
 
 /* ---- tunnel.c ---- */
@@ -296,7 +296,7 @@ void guest_free(struct guest *guest);
 enum guest_order {
     GUEST_CONTEXT, /* a set of CONTEXT_* */
     GUEST_SCRIPT,  /* its text */
-    GUEST_FENCE,   /* database, key, revision */
+    GUEST_FENCE,   /* revision, database, key */
     GUEST_UNWATCH,
     GUEST_SUBSCRIBE,   /* kind, name */
     GUEST_UNSUBSCRIBE, /* the same */

@@ -232,7 +232,7 @@ static void begin_round(struct relay *relay)
     relay->next_job = 0;
     relay->retry_ms = 0;
     relay->has_moved = false;
-    relay->has_replies &= !batch_of(relay)->is_blocking; /* Its only reply was a redirection. */
+    relay->has_replies &= !batch_of(relay)->is_blocking; /* A blocked command has had only MOVED. */
     if (shards == 0) {
         relay_mark_due(relay);
         node_wake(relay->connection->front->node);
@@ -494,7 +494,7 @@ static void finish(struct relay *relay)
     }
 }
 
-/* The first refusal has come with the new directory, so only later ones need a pause. */
+/* The first MOVED arrives with the new directory, so the first retry needs no delay. */
 static void end_round(struct relay *relay, uint64_t now_ms)
 {
     const bool is_serving = view_is_serving(relay->connection->front->node);

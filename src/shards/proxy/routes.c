@@ -15,7 +15,7 @@ static bool is_here(const struct shards *shards, unsigned scope)
 
 /* ---- transactions ---- */
 
-/* It is not stored, since WATCH may be older than the first split or a change of the pins. */
+/* Computes the slot each time, because a split or a change of the pins may follow WATCH. */
 static unsigned watched_slot(const struct handler_call *call)
 {
     uint8_t database;
@@ -118,7 +118,8 @@ enum redis_taken proxy_route(const struct handler_call *call)
     if (scope_refuses(scope, call->writer)) {
         return REDIS_REJECTED;
     }
-    /* Translating a request is wasted if its batch is relayed, and needs large values uploaded. */
+    /* A request in a relayed batch is not translated: that would be wasted work, and would upload
+     * its large values to this shard. */
     const bool is_whole = redis->request_text.size > redis->decoder.usual_max &&
                           scope_is_loose(shards, call->row, call->request);
     redis->request.scope = (uint16_t)scope;

@@ -315,7 +315,7 @@ void tunnel_fail(struct tunnel *tunnel, const char *cause)
     relay_mark_due(tunnel->relay);
 }
 
-/* A guest that the owner has closed stands for the client: CLIENT KILL, or a lack of memory. */
+/* If the owner closes a guest without an error, as CLIENT KILL does, the client is closed too. */
 static void take_close(struct tunnel *tunnel, struct slice error)
 {
     if (error.size == 0 || tunnel->is_mirror) {
