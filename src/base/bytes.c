@@ -115,6 +115,18 @@ bool slice_has_prefix(struct slice bytes, struct slice prefix)
            (prefix.size == 0 || memcmp(bytes.data, prefix.data, prefix.size) == 0);
 }
 
+bool buf_set_prefix_end(struct buf *buf, struct slice prefix)
+{
+    while (prefix.size > 0 && prefix.data[prefix.size - 1] == UINT8_MAX) {
+        prefix.size--;
+    }
+    buf_set(buf, prefix);
+    if (buf->size > 0) {
+        buf->data[buf->size - 1]++;
+    }
+    return buf->size > 0;
+}
+
 size_t slice_first_nonzero(struct slice bytes)
 {
     size_t at = 0;

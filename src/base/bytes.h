@@ -73,6 +73,11 @@ bool slice_is_word(struct slice bytes, const char *word);
 /* Whether the bytes begin with `word`, compared as in slice_is_word. */
 bool slice_starts_with_word(struct slice bytes, const char *word);
 
+static inline bool byte_is_one_of(uint8_t byte, const char *bytes)
+{
+    return byte != '\0' && strchr(bytes, byte) != NULL;
+}
+
 bool slice_has_prefix(struct slice bytes, struct slice prefix);
 bool slice_contains(struct slice bytes, const char *part);
 
@@ -201,6 +206,10 @@ static inline void buf_set(struct buf *buf, struct slice bytes)
     buf_clear(buf);
     buf_append_slice(buf, bytes);
 }
+
+/* Sets the buffer to the first key after all that have this prefix. If there is none, empties it
+ * and returns false. */
+bool buf_set_prefix_end(struct buf *buf, struct slice prefix);
 
 static inline void buf_put_u8(struct buf *buf, uint8_t value)
 {

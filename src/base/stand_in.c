@@ -32,7 +32,7 @@ static bool has_at(struct slice text, size_t at, const char *part)
 
 static bool is_in(struct slice text, size_t at, const char *characters)
 {
-    return at < text.size && text.data[at] != 0 && strchr(characters, text.data[at]) != NULL;
+    return at < text.size && byte_is_one_of(text.data[at], characters);
 }
 
 /* Returns the size of the placeholder with which the text begins, or 0. */

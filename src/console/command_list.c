@@ -13,7 +13,7 @@ static const char malformed[] = "the body must be a JSON array of commands, each
 
 static void skip_spaces(struct slice *rest)
 {
-    while (rest->size > 0 && rest->data[0] != '\0' && strchr(" \t\r\n", rest->data[0]) != NULL) {
+    while (rest->size > 0 && byte_is_one_of(rest->data[0], " \t\r\n")) {
         *rest = slice_after(*rest, 1);
     }
 }

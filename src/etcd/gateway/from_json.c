@@ -34,11 +34,6 @@ static bool is_blank(uint8_t byte)
     return byte == ' ' || byte == '\t' || byte == '\r' || byte == '\n';
 }
 
-static bool is_one_of(uint8_t byte, const char *bytes)
-{
-    return byte != 0 && strchr(bytes, byte) != NULL;
-}
-
 bool json_scan_object(struct json_scan *scan, struct slice text)
 {
     while (scan->at < text.size) {
@@ -110,7 +105,7 @@ static bool read_escape(struct parser *parser)
     static const char letters[] = "\"\\/bfnrt";
     const uint8_t letter =
         parser->at + 1 < parser->text.size ? parser->text.data[parser->at + 1] : 0;
-    if (is_one_of(letter, letters)) {
+    if (byte_is_one_of(letter, letters)) {
         buf_put_u8(&parser->string, (uint8_t)"\"\\/\b\f\n\r\t"[strchr(letters, letter) - letters]);
         parser->at += 2;
         return true;
@@ -164,7 +159,7 @@ static bool read_word(struct parser *parser, struct slice *ret_word)
 {
     const uint8_t *text = parser->text.data;
     size_t end = parser->at;
-    while (end < parser->text.size && is_one_of(text[end], "0123456789+-.Eaeflnrstu")) {
+    while (end < parser->text.size && byte_is_one_of(text[end], "0123456789+-.Eaeflnrstu")) {
         end++;
     }
     double ignored;

@@ -10,7 +10,7 @@ enum { ID_DIGITS_MIN = 4, ID_HEX_SIZE_MIN = 8 };
 
 static bool is_separator(uint8_t byte)
 {
-    return byte != '\0' && strchr(":-_./|", byte) != NULL;
+    return byte_is_one_of(byte, ":-_./|");
 }
 
 bool stem_is_namespace(struct slice stem)

@@ -52,7 +52,7 @@ static bool is_password(const struct slice *arguments, size_t place)
 
 static void skip_any(struct reader *text, const char *bytes)
 {
-    while (text->left > 0 && text->at[0] != '\0' && strchr(bytes, text->at[0]) != NULL) {
+    while (text->left > 0 && byte_is_one_of(text->at[0], bytes)) {
         (void)reader_u8(text);
     }
 }

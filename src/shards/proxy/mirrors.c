@@ -21,9 +21,8 @@ static bool concerns(const struct shards *shards, unsigned shard, enum channel_k
            name.data[same] == (uint8_t)events_prefix[same]) {
         same++;
     }
-    return events_prefix[same] == '\0' ||
-           (kind == CHANNEL_PATTERN && same < name.size && name.data[same] != 0 &&
-            strchr("*?[\\", name.data[same]) != NULL);
+    return events_prefix[same] == '\0' || (kind == CHANNEL_PATTERN && same < name.size &&
+                                           byte_is_one_of(name.data[same], "*?[\\"));
 }
 
 static bool is_broadcast(const struct redis_connection *redis)

@@ -27,20 +27,6 @@ static void extend_match(const struct pin_rules *rules, struct slice key, struct
     }
 }
 
-/* Sets `cursor` to the first name after all that have this prefix. Returns false if there is none.
- */
-static bool skip_prefix(struct slice prefix, struct buf *cursor)
-{
-    buf_set(cursor, prefix);
-    while (cursor->size > 0 && cursor->data[cursor->size - 1] == UINT8_MAX) {
-        cursor->size--;
-    }
-    if (cursor->size > 0) {
-        cursor->data[cursor->size - 1]++;
-    }
-    return cursor->size > 0;
-}
-
 /* Returns a key whose longest prefix in both rules is `prefix`, or NULL. Keys are sorted, so this
  * takes one lookup for each longer prefix. */
 static const struct item *find_key(const struct items *items, const struct pin_rules *both[2],
@@ -60,7 +46,7 @@ static const struct item *find_key(const struct items *items, const struct pin_r
         extend_match(both[0], item->key, &longest);
         extend_match(both[1], item->key, &longest);
         found = longest.size == prefix.size ? item : NULL;
-        continues = found == NULL && skip_prefix(longest, &cursor);
+        continues = found == NULL && buf_set_prefix_end(&cursor, longest);
     }
     buf_done(&cursor);
     return found;
@@ -100,8 +86,8 @@ uint64_t count_keys_with_prefix(const struct map *map, struct slice prefix)
 {
     const struct items *items = &map->databases[0].items;
     struct buf after = {0};
-    const uint64_t end =
-        skip_prefix(prefix, &after) ? items_rank(items, buf_slice(&after)) : items_count(items);
+    const uint64_t end = buf_set_prefix_end(&after, prefix) ? items_rank(items, buf_slice(&after))
+                                                            : items_count(items);
     buf_done(&after);
     return end - items_rank(items, prefix);
 }

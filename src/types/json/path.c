@@ -86,7 +86,7 @@ static bool add_sibling(struct path_parser *parser, struct siblings *siblings, u
 static bool is_in_name(uint8_t byte)
 {
     return (uint8_t)((byte | 0x20) - 'a') < 26 || (uint8_t)(byte - '0') < 10 || byte >= 0x80 ||
-           (byte != 0 && strchr("_-:/#$%^+~`", byte) != NULL);
+           byte_is_one_of(byte, "_-:/#$%^+~`");
 }
 
 /* Reads what follows a dot. */

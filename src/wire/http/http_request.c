@@ -42,7 +42,7 @@ static bool is_digit(uint8_t byte)
 static bool is_token_byte(uint8_t byte)
 {
     bool is_letter = (byte >= 'a' && byte <= 'z') || (byte >= 'A' && byte <= 'Z');
-    return is_letter || is_digit(byte) || (byte != 0 && strchr("!#$%&'*+-.^_`|~", byte) != NULL);
+    return is_letter || is_digit(byte) || byte_is_one_of(byte, "!#$%&'*+-.^_`|~");
 }
 
 static bool is_token(struct slice text)

@@ -9,8 +9,7 @@ bool contact_host_is_valid(struct slice host)
 {
     bool is_valid = host.size < ADDRESS_SIZE_MAX;
     for (size_t i = 0; is_valid && i < host.size; i++) {
-        is_valid =
-            isalnum(host.data[i]) || (host.data[i] != 0 && strchr(".-_:", host.data[i]) != NULL);
+        is_valid = isalnum(host.data[i]) || byte_is_one_of(host.data[i], ".-_:");
     }
     return is_valid;
 }

@@ -212,14 +212,8 @@ bool etcd_source_find_compacted(struct etcd_source *source, int64_t *oldest, int
  * if there is no such key. */
 static void choose_end(struct etcd_scan *scan)
 {
-    struct buf *end = &scan->end;
-    buf_set(end, slice_of(scan->start.data, least(scan->depth, scan->start.size)));
-    while (end->size > 0 && end->data[end->size - 1] == UINT8_MAX) {
-        end->size--;
-    }
-    if (end->size > 0) {
-        end->data[end->size - 1]++;
-    }
+    (void)buf_set_prefix_end(&scan->end,
+                             slice_of(scan->start.data, least(scan->depth, scan->start.size)));
 }
 
 /* Continues after the last key, or after the range. The ranges are prefixes, which get longer while
