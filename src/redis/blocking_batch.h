@@ -29,4 +29,9 @@ bool blocking_batch_is_shared(const struct redis_connection *redis);
 /* Takes the store's reply to that batch. Returns how many of its first commands found elements. */
 uint64_t blocking_batch_count_found(struct redis_connection *redis, const struct reply *reply);
 
+/* Writes the ids of waits_fixed_ids into the text of the blocked XREAD. If another server continues
+ * the wait, "$" would otherwise skip the entries that were added meanwhile. Returns the new text.
+ */
+struct slice blocking_batch_set_ids(struct pipeline_batch *batch, struct slice ids);
+
 #endif

@@ -130,6 +130,10 @@ static const char moved_text[] = "MOVED";
 
 void redis_redirect_blocked(struct client_connection *connection)
 {
+    const struct slice ids = waits_fixed_ids(&connection->caller);
+    if (ids.size > 0) {
+        (void)blocking_batch_set_ids(&redis_of(connection)->batch, ids);
+    }
     waits_forbid(&connection->caller, slice_of_string(moved_text));
 }
 

@@ -149,6 +149,50 @@ def a_flush_at_a_server_that_missed_the_first_split_reaches_both_shards(env: Env
         expect_equal(plain.ask("DBSIZE"), 0)
 
 
+def block_on_new_entries(server: Server, key: str) -> resp.Connection:
+    """Returns a client whose XREAD waits for the entries after 1-1."""
+    reader = resp.Connection(server.client_address)
+    reader.ask("XADD", key, "1-1", "age", "old")
+    reader.send(resp.encode("XREAD", "BLOCK", 0, "STREAMS", key, "$"))
+    return reader
+
+
+def is_blocked(server: Server) -> bool:
+    return b"blocked_clients:1\r" in resp.ask(server.client_address, "INFO", "clients")
+
+
+def expect_new_entry(reader: resp.Connection, key: str) -> None:
+    with reader:
+        expect_equal(reader.receive(), [[key.encode(), [[b"2-1", [b"age", b"new"]]]]])
+
+
+@case()
+def a_blocked_xread_gets_the_entries_that_are_added_during_a_failover(env: Environment) -> None:
+    shards = Shards(env, 2, 3).start()
+    near, leader, key = shards.clusters[0].followers()[0], shards.await_leader(1), shards.key_of(1)
+    reader = block_on_new_entries(near, key)
+    wait_until(partial(is_blocked, leader), 10, "the client is blocked")
+    resp.ask(near.client_address, "GET", key)  # The reply follows the ids on the link.
+    near.pause()
+    leader.kill()
+    shards.ask(1, "XADD", key, "2-1", "age", "new")
+    near.resume()
+    expect_new_entry(reader, key)
+
+
+@case()
+def a_blocked_xread_gets_the_entries_that_are_added_during_a_split(env: Environment) -> None:
+    shards = Shards(env, 0, 3).start()
+    late, key = shards.clusters[0].followers()[0], "{a}stream"  # Its slot is in the upper half.
+    reader = block_on_new_entries(late, key)
+    wait_until(partial(is_blocked, late), 10, "the client is blocked")
+    late.pause()
+    shards.split(0)
+    shards.ask(1, "XADD", key, "2-1", "age", "new")
+    late.resume()
+    expect_new_entry(reader, key)
+
+
 @case()
 def a_watch_that_is_lost_aborts_its_transaction(env: Environment) -> None:
     shards = Shards(env, 2, 3).start()

@@ -115,6 +115,10 @@ bool waits_unblock(const struct caller *caller, struct slice error);
 /* Whether the caller's request has found nothing and waits. */
 bool waits_is_blocked(const struct caller *caller);
 
+/* Returns the sized ids after which the caller's blocked XREAD waits, if they have replaced a "$".
+ * Otherwise returns an empty slice. */
+struct slice waits_fixed_ids(const struct caller *caller);
+
 /* ---- reads, for the eviction of a cache: cluster/memory/key_uses.c ---- */
 
 /* Whether the cluster is a cache, so that fronts must report the keys that clients read. */

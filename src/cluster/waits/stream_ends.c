@@ -13,8 +13,7 @@ static bool is_end(struct slice id)
     return slice_equal(id, slice_of_string("$"));
 }
 
-/* Returns the ids of an XREAD. They are its last arguments, one for each key. */
-static struct reader ids_of(const struct command *xread)
+struct reader stream_ends_ids(const struct command *xread)
 {
     struct reader arguments = reader_of(xread->arguments);
     struct command_keys keys;
@@ -49,7 +48,7 @@ bool stream_ends_ask(struct slice xread, struct buf *ret_read)
     struct slice key;
     struct buf commands = {0};
     CHECK(command_decode(xread, &call) == 0);
-    struct reader ids = ids_of(&call);
+    struct reader ids = stream_ends_ids(&call);
     for (command_keys_begin(&keys, &call); command_keys_next(&keys, &key);) {
         if (is_end(reader_sized(&ids))) {
             ask_for_last_entry(call.database, key, &commands);
@@ -95,7 +94,7 @@ void stream_ends_fix(struct buf *xread, struct slice replies)
     struct buf arguments = {0};
     struct buf fixed = {0};
     CHECK(command_decode(buf_slice(xread), &call) == 0);
-    struct reader ids = ids_of(&call);
+    struct reader ids = stream_ends_ids(&call);
     struct reader ends = reader_of(replies);
     buf_append(&arguments, call.arguments.data, call.arguments.size - ids.left);
     while (ids.left > 0) {

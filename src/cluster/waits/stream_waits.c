@@ -52,6 +52,7 @@ struct stream_wait {
     struct buf command;
     bool found_nothing;  /* A read has found nothing, so the client is blocked. */
     bool must_read_here; /* The request or its reply is too large to be forwarded. */
+    bool has_fixed_ids;  /* Ids have replaced the client's "$" or "+". */
     bool is_ended;       /* The client is gone, or gets `error`. */
     struct buf error;    /* a text */
     size_t key_count;    /* 0 unless it waits for this server's state */
@@ -149,6 +150,7 @@ static void begin(struct kvapp_node *node, struct stream_wait *wait)
     struct command_keys keys;
     struct slice key;
     features_waits()->fix_stream_ids(kv_store(node_kv(node)), buf_slice(&wait->command), &fixed);
+    wait->has_fixed_ids |= !slice_equal(buf_slice(&fixed), buf_slice(&wait->command));
     buf_done(&wait->command);
     wait->command = fixed;
     CHECK(command_decode(buf_slice(&wait->command), &command) == 0);
@@ -272,6 +274,7 @@ static void on_read(struct caller *caller, const struct request *request,
         read_failed(node, wait, request, result->reply.status);
     } else if (wait->state == STREAM_ENDS) {
         stream_ends_fix(&wait->command, result->reply.data);
+        wait->has_fixed_ids = true;
         read_all(waits, wait, STREAM_FIRST_READ);
     } else if (!is_nothing) {
         finish(waits, wait, result);
@@ -341,6 +344,18 @@ bool stream_waits_is_blocked(const struct stream_waits *waits, const struct call
 {
     const struct stream_wait *wait = find(waits, caller->wait);
     return wait != NULL && wait->found_nothing;
+}
+
+struct slice waits_fixed_ids(const struct caller *caller)
+{
+    const struct stream_wait *wait = find(&caller->node->waits->streams, caller->wait);
+    if (wait == NULL || !wait->has_fixed_ids) {
+        return slice_of(NULL, 0);
+    }
+    struct command xread;
+    CHECK(command_decode(buf_slice(&wait->command), &xread) == 0);
+    const struct reader ids = stream_ends_ids(&xread);
+    return slice_of(ids.at, ids.left);
 }
 
 /* ---- the turn ---- */

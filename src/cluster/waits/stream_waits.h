@@ -19,6 +19,7 @@
 #include "base/heap.h"
 #include "cluster/requests/request.h"
 
+struct command;
 struct kvapp_node;
 
 /* Each loop over blocked clients handles at most this many per turn, so that heartbeats
@@ -74,6 +75,9 @@ void stream_waits_stop(struct stream_waits *waits);
  * it, and asks the leader for the last entry of each such stream. Entries that are added later have
  * higher ids than this one.
  */
+
+/* Returns the ids of an XREAD. They are its last arguments, one for each key. */
+struct reader stream_ends_ids(const struct command *xread);
 
 /* Encodes the read that asks for these entries. Returns false if the XREAD has no "$". */
 bool stream_ends_ask(struct slice xread, struct buf *ret_read);

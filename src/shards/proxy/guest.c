@@ -9,6 +9,8 @@
 
 #include "base/fixed_text.h"
 #include "base/memory.h"
+#include "redis/pubsub/pubsub.h"
+#include "redis/state/resp/resp_client.h"
 
 #include <stdlib.h>
 
@@ -146,8 +148,33 @@ static void take_requests(struct guest *guest, struct slice bytes)
     }
 }
 
+void guest_expect_ids(struct guest *guest)
+{
+    guest->owes_ids = true;
+    mark_due(guest);
+}
+
+static void push_ids(struct guest *guest)
+{
+    const struct caller *caller = &guest->connection->caller;
+    const struct slice ids = waits_fixed_ids(caller);
+    guest->owes_ids = caller->wait != 0 && !waits_is_blocked(caller);
+    if (guest->owes_ids) {
+        mark_due(guest); /* The end of its read causes a turn. */
+    } else if (ids.size > 0) {
+        struct buf push = {0};
+        buf_print(&push, GUEST_FIXED_IDS);
+        request_add(&push, ids);
+        pubsub_send(pubsub_client_of(redis_of(guest->connection)), buf_slice(&push));
+        buf_done(&push);
+    }
+}
+
 static void step(struct guest *guest)
 {
+    if (guest->owes_ids) {
+        push_ids(guest);
+    }
     send_replies(guest);
     virtual_stream_complete(&guest->stream);
     if (guest->awaits_fence && !resume_begin(guest)) {

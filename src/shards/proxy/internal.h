@@ -196,6 +196,8 @@ struct buf *tunnel_add(struct tunnel *tunnel, uint32_t context, bool may_write);
 /* Sends what the link and the guest can take. The round is complete from then on. */
 void tunnel_send(struct tunnel *tunnel);
 int tunnel_receive(struct tunnel *tunnel, const struct tunnel_message *message);
+/* Takes the ids of GUEST_FIXED_IDS, for the case that the XREAD is sent again. */
+void tunnel_take_ids(struct tunnel *tunnel, struct slice ids);
 /* Its link is lost. The round is resumed on the next one. */
 void tunnel_lost(struct tunnel *tunnel);
 /* Gives the round's remaining requests an error, which depends on whether they may have had an
@@ -278,6 +280,7 @@ struct guest {
     bool awaits_fence;      /* The round is resumed, and its receipts may be incomplete so far. */
     struct buf receipts;    /* of that round, from `replayed_size` on */
     size_t replayed_size;
+    bool owes_ids;          /* An XREAD has begun, and its ids may still be replaced. */
     bool lacks_receipts[2]; /* of writes, and of blocking commands */
     struct result result;   /* of resume_prepare */
 };
@@ -289,6 +292,8 @@ bool guests_may_serve(const struct link *link);
 int guests_take_message(struct link *link, const struct tunnel_message *message);
 void guests_close(struct link *link);
 void guests_step(struct proxy *proxy);
+/* Sends GUEST_FIXED_IDS as soon as the guest's XREAD blocks. */
+void guest_expect_ids(struct guest *guest);
 void guest_free(struct guest *guest);
 
 /* ---- guest_requests.c ---- */
@@ -311,6 +316,7 @@ enum guest_order {
 /* The pushes that are not for the client. */
 #define GUEST_SYNCED ">1\r\n+synced\r\n"
 #define GUEST_LACKS_SCRIPT ">1\r\n+noscript\r\n"
+#define GUEST_FIXED_IDS ">2\r\n+ids\r\n" /* A string with waits_fixed_ids follows. */
 
 /* Appends a KV.GUEST with a number. The caller adds `more_count` arguments. */
 void guest_order_put(struct buf *out, enum guest_order order, uint64_t number, size_t more_count);

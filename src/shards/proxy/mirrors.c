@@ -208,6 +208,11 @@ void mirrors_take_push(struct tunnel *tunnel)
         tunnel->owes_flush = false;
     } else if (slice_equal_string(push, GUEST_LACKS_SCRIPT)) {
         tunnel->scripts.size = tunnel->shared_size = 0;
+    } else if (slice_has_prefix(push, slice_of_string(GUEST_FIXED_IDS))) {
+        struct slice string = slice_after(push, strlen(GUEST_FIXED_IDS));
+        struct response ids = {0};
+        (void)response_decode(&string, &ids);
+        tunnel_take_ids(tunnel, ids.text);
     } else {
         buf_append_slice(&tunnel->relay->pushes, push);
     }

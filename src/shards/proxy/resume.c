@@ -178,6 +178,9 @@ const struct result *resume_prepare(struct client_connection *connection, struct
     if (redis->batch.is_blocking && *timeout_ms > 0) {
         *timeout_ms = larger(minus(*timeout_ms, guest->round.waited_ms), 1);
     }
+    if (redis->batch.is_blocking && request->is_read) {
+        guest_expect_ids(guest);
+    }
     if (request->is_read && !guest->round.is_resumed) {
         return NULL;
     }

@@ -12,6 +12,7 @@
 #include "base/amounts.h"
 #include "base/memory.h"
 #include "base/mutation.h"
+#include "redis/blocking_batch.h"
 #include "redis/state/resp/resp_client.h"
 
 #include <inttypes.h>
@@ -262,6 +263,16 @@ static void end_reply(struct tunnel *tunnel)
     if (++tunnel->reply_count == tunnel->expected_count) {
         redis_clear_buffer(&tunnel->requests);
         tunnel->sent_size = 0;
+    }
+}
+
+/* A blocking command is alone in its round. */
+void tunnel_take_ids(struct tunnel *tunnel, struct slice ids)
+{
+    struct pipeline_batch *batch = batch_of(tunnel->relay);
+    if (tunnel_is_busy(tunnel) && batch->is_blocking) {
+        buf_set(&tunnel->requests, blocking_batch_set_ids(batch, ids));
+        tunnel->sent_size = tunnel->requests.size;
     }
 }
 
