@@ -331,7 +331,7 @@ static enum redis_taken take_exec(struct client_connection *connection,
         return REDIS_TAKEN;
     }
     const bool has_search = redis->transaction.has_search;
-    if (has_search && batch->command_count > 0) {
+    if ((has_search || (queued->traits & TRAIT_ALL_KEYS) != 0) && batch->command_count > 0) {
         return REDIS_NEXT_BATCH;
     }
     if ((queued->traits & (TRAIT_MESSAGE | TRAIT_RELAYED)) == TRAIT_MESSAGE &&

@@ -210,7 +210,7 @@ static enum redis_taken take_for_store(struct client_connection *connection,
     }
     batch->is_blocking = blocks;
     if (is_alone && is_flush(row)) {
-        redis->request.traits |= TRAIT_FLUSHES | TRAIT_APPLIED_HERE;
+        redis->request.traits |= TRAIT_ALL_KEYS | TRAIT_APPLIED_HERE;
     }
     /* The next requests are subject to the new rules and settings. */
     batch->is_complete = is_alone || (redis->request.traits & TRAIT_APPLIED_HERE) != 0;

@@ -77,7 +77,7 @@ struct redis_hooks {
      * other shards, too. */
     bool (*submit)(struct client_connection *connection, const struct request *request,
                    const struct command *command, struct slice bytes);
-    /* Keys of the batch may have moved to another shard, and nothing but a flush was executed.
+    /* Keys of the batch may have moved to another shard, and only TRAIT_ALL_KEYS was executed.
      * Answers or relays the requests with such keys. Returns false if this server knows of none. */
     bool (*redirect_batch)(struct client_connection *connection);
     void (*before_replies)(const struct redis_answered *answered);

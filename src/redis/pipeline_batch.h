@@ -52,9 +52,10 @@ enum batch_trait {
     TRAIT_UPLOADS = 1 << 7, /* The commands refer to uploads, so they need their own batch. */
     /* A request is for another shard, so the whole batch is passed on as text: relaying.h. */
     TRAIT_RELAYED = 1 << 8,
-    /* FLUSHALL or FLUSHDB on its own. It names no key, so the store executes it even after a split
-     * that this server has not applied yet. It must then be repeated at all shards. */
-    TRAIT_FLUSHES = 1 << 9,
+    /* A flush, or a transaction with a command such as KEYS, alone in its batch. The store executes
+     * it even after a split that this server has not applied yet, so it may have covered only one
+     * shard. */
+    TRAIT_ALL_KEYS = 1 << 9,
     TRAITS_OF_FORK = TRAIT_ON_FORK | TRAIT_ATOMIC,
 };
 

@@ -164,7 +164,7 @@ static void on_result(struct client_connection *connection, const struct request
         continuation_drop(connection->front->loans, &result->reply);
         pipeline_batch_clear(&redis->batch);
     } else if ((status == KV_ERR_WRONG_SHARD || status == KV_ERR_UPLOAD_GONE ||
-                ((redis->batch.traits & TRAIT_FLUSHES) != 0 && status == 0)) &&
+                ((redis->batch.traits & TRAIT_ALL_KEYS) != 0 && status == 0)) &&
                hooks_redirect_batch(connection)) {
         redis->sent.found_count = 0; /* The rest of the batch is sent again. */
     } else if (status != 0 &&

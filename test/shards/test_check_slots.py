@@ -34,6 +34,8 @@ REFUSED: list[tuple[str, str, Requests]] = [
     ("sort-pattern", "evalsha ",
      [("EVAL", "return redis.call('SORT', KEYS[1], 'GET', 'o_*')", 1, "{b}list")]),
     ("swapdb", "swapdb", [("SWAPDB", 1, 0)]),
+    ("all-keys-in-transaction", "dbsize", transaction(("GET", "b"), ("DBSIZE",))),
+    ("all-keys-in-transaction", "scan", transaction(("SCAN", 0))),
     ("change-in-transaction", "acl|setuser", transaction(("ACL", "SETUSER", "u"))),
     ("change-in-transaction", "config|set", transaction(("CONFIG", "SET", "lfu-log-factor", 9))),
     ("search-in-transaction", "ft.create", transaction(("FT.CREATE", "i", "SCHEMA", "a", "TAG"))),

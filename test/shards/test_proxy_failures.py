@@ -149,6 +149,28 @@ def a_flush_at_a_server_that_missed_the_first_split_reaches_both_shards(env: Env
         expect_equal(plain.ask("DBSIZE"), 0)
 
 
+@case()
+def a_transaction_that_the_first_split_overtakes_claims_no_complete_flush(env: Environment) -> None:
+    shards = Shards(env, 0, 3).start()
+    shards.ask(0, "CONFIG", "SET", "check-slots", "count")
+    shards.clusters[0].wait_equal()
+    late, leader = shards.clusters[0].followers()[0], shards.await_leader(0)
+    with resp.Connection(late.client_address) as early, shards.connect_plainly(0) as open_one:
+        expect_equal(early.pipeline([("MULTI",), ("FLUSHALL",), ("EXEC",)])[-1], [b"OK"])
+        for client in early, open_one:
+            client.pipeline([("MULTI",), ("FLUSHALL",)])
+        late.pause()
+        early.send(resp.encode("EXEC"))
+        shards.split(0)
+        resp.ask(leader.client_address, "SET", shards.key_of(0), 1)
+        expect(b"CROSSSLOT" in open_one.ask("EXEC"), "the open transaction is not refused")
+        expect_equal(open_one.ask("DBSIZE"), 1)
+        late.resume()
+        reply = early.receive()
+        expect(isinstance(reply, resp.Error) and (b"UNKNOWN" in reply or b"CROSSSLOT" in reply),
+               "a partial flush has succeeded", reply)
+
+
 def block_on_new_entries(server: Server, key: str) -> resp.Connection:
     """Returns a client whose XREAD waits for the entries after 1-1."""
     reader = resp.Connection(server.client_address)

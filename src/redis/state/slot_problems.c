@@ -38,6 +38,10 @@ const struct slot_problem_row slot_problem_rows[SLOT_PROBLEMS] = {
     [SLOT_SWAPDB] = {.name = "swapdb",
                      .advice = "Database 0 cannot be swapped. Use two of the databases 1 to 15, "
                                "which stay in shard 0."},
+    [SLOT_ALL_KEYS] = {.name = "all-keys-in-transaction",
+                       .advice =
+                           "A transaction cannot count, list or flush the keys of all shards. Send "
+                           "the command on its own, or in a pipeline without MULTI."},
     [SLOT_SHARED_CHANGE] = {.name = "change-in-transaction",
                             .advice =
                                 "Users, settings and functions cannot change in a transaction or "

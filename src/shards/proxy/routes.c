@@ -98,6 +98,10 @@ enum redis_taken proxy_route(const struct handler_call *call)
     const struct shards *shards = call->front->shards;
     struct redis_connection *redis = call->redis;
     const enum redis_id id = redis_id(call->row);
+    if (id == REDIS_EXEC && (redis->transaction.queued.traits & TRAIT_ALL_KEYS) != 0) {
+        (void)scope_refuses(SCOPE_CROSS_SLOT, call->writer); /* It was queued before the split. */
+        return REDIS_REJECTED;
+    }
     if (id == REDIS_EXEC) {
         route_exec(call);
     }

@@ -57,6 +57,24 @@ static bool find_move(const struct client_connection *connection, const struct s
     return false;
 }
 
+/* The batch has been executed. A flush is repeated at all shards, but a transaction cannot be. */
+static bool redirect_all_keys(struct client_connection *connection)
+{
+    struct pipeline_batch *batch = &redis_of(connection)->batch;
+    for (size_t i = batch->answered; i < pipeline_batch_count(batch); i++) {
+        const struct redis_request *request = &pipeline_batch_requests(batch)[i];
+        if (request->kind == REPLY_EXEC) {
+            pipeline_batch_answer(
+                batch, i,
+                slice_of_string("-UNKNOWN the cluster was split during the transaction, which may "
+                                "have covered only shard 0\r\n"));
+            pipeline_batch_tidy(batch);
+            return true;
+        }
+    }
+    return !proxy_may_use_batch(connection);
+}
+
 bool moved_redirect_batch(struct client_connection *connection)
 {
     struct shards *shards = connection->front->shards;
@@ -66,8 +84,8 @@ bool moved_redirect_batch(struct client_connection *connection)
     if (shards->directory == NULL) {
         return false;
     }
-    if ((batch->traits & TRAIT_FLUSHES) != 0) {
-        return !proxy_may_use_batch(connection);
+    if ((batch->traits & TRAIT_ALL_KEYS) != 0) {
+        return route_forwards(connection) && redirect_all_keys(connection);
     }
     const struct shard_state own = own_slots(shards);
     bool has_redirected = false;

@@ -84,6 +84,13 @@ static enum redis_taken check_request(const struct handler_call *call)
                        SLOT_CROSS_REQUEST);
 }
 
+static bool covers_all_keys(const struct handler_call *call)
+{
+    const unsigned scope =
+        scope_of(call->front->shards, call->row, call->request, redis_database(call->redis));
+    return redis_needs_store(call->row) && (scope == SCOPE_ALL || scope == SCOPE_CURSOR);
+}
+
 /* Takes WATCH, MULTI, a queued request or EXEC. */
 static enum redis_taken check_transaction(const struct handler_call *call)
 {
@@ -101,6 +108,10 @@ static enum redis_taken check_transaction(const struct handler_call *call)
     }
     if (redis_id(call->row) == REDIS_EXEC || redis_id(call->row) == REDIS_MULTI) {
         return REDIS_NOT_HANDLED;
+    }
+    if (is_queued && covers_all_keys(call)) {
+        transaction->queued.traits |= TRAIT_ALL_KEYS | TRAIT_APPLIED_HERE;
+        return check_span(call, SLOT_ALL_KEYS);
     }
     const bool may_divide = is_queued && transaction->watched.count == 0;
     const bool was_counted = group->placed.spans && (group->has_tight_key || !may_divide);
