@@ -21,6 +21,7 @@ struct shards {
     /* NULL unless this cluster was assembled. It may be newer than the replicated one. */
     struct shard_directory *directory;
     bool has_direct_port; /* So the client port serves the keys of all shards. */
+    bool has_old_server;  /* One of release 0.8 is connected from another shard. */
     bool lacks_users;     /* Another shard has newer users, or may have. */
     bool checks_slots;    /* the setting check-slots, as of the last turn */
     uint64_t slot_losses; /* how often this shard has lost slots or prefixes since the start */

@@ -141,17 +141,15 @@ static void submit_shared(struct request request, struct command command)
     submit_own(request, &command);
 }
 
-/* A shard of release 0.8 could copy neither such a setting nor any later change of the users. */
+/* A shard of release 0.8 could copy neither a new setting or pin, nor any later change of the
+ * users. */
 static bool is_too_new(const struct shard_server *server, const struct command *command)
 {
-    bool has_old_server = false;
-    EACH_LINK (server, link) {
-        has_old_server |= link->state == LINK_UP && link->level < LEVEL_NEWEST_SETTINGS;
-    }
     struct command_iterator commands = command_iterator_of(command);
-    for (struct command one; has_old_server && command_next(&commands, &one);) {
+    for (struct command one; server->shared.has_old_server && command_next(&commands, &one);) {
         if (one.operation == OPERATION_CALL &&
-            sets_newest_settings(call_row(one.number), reader_of(one.arguments))) {
+            (one.number == PIN_NUMBER ||
+             sets_newest_settings(call_row(one.number), reader_of(one.arguments)))) {
             return true;
         }
     }

@@ -85,8 +85,18 @@ static void tell_subscriber_counts(struct shard_server *server)
     buf_done(&message);
 }
 
+static bool has_old_server(const struct shard_server *server)
+{
+    bool has_one = false;
+    EACH_LINK (server, link) {
+        has_one |= link->state == LINK_UP && link->level < LEVEL_NEWEST_SETTINGS;
+    }
+    return has_one;
+}
+
 void status_step(struct shard_server *server)
 {
+    server->shared.has_old_server = has_old_server(server);
     struct shard_status status = own_status(server);
     const uint64_t now_ms = shard_now_ms(server);
     if (now_ms >= server->status_ms || is_news(&status, &server->status)) {

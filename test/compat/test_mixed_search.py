@@ -11,6 +11,7 @@ from sharded_cluster import Shards
 from tap import Skip, expect, expect_equal, run, wait_until
 
 ID = 1798765432101234561
+LIBRARY = "#!lua name=early\nredis.register_function('one', function() return 1 end)"
 
 
 def build(release: str) -> str:
@@ -171,6 +172,11 @@ def old_shards_get_a_direct_port_only_after_all_are_upgraded(
         refusal = shards.ask(0, "CONFIG", "SET", "direct-port-offset", 3000)
         expect(isinstance(refusal, resp.Error) and (number == 0 or b"kvapp 0.8" in refusal),
                "the setting is not refused", refusal)
+        if number == 1:
+            expect(b"kvapp 0.8" in shards.ask(0, "KV.PIN", "PIN", "jobs:"), "a pin is not refused")
+            for shard in 0, 1:  # Each shard still has its own libraries.
+                expect_equal(shards.ask(shard, "FUNCTION", "LOAD", LIBRARY), b"early")
+            expect_equal(shards.ask(0, "ACL", "SETUSER", "later"), b"OK")
         for server in shards.clusters[number].servers:
             upgrade(env, server)
             shards.clusters[number].wait_settled()

@@ -7,7 +7,8 @@
 
 bool functions_are_shared(const struct handler_call *call, const struct command_row *row)
 {
-    if (!row_changes_libraries(row) || view_level(call->front->node) < LEVEL_SHARED_FUNCTIONS) {
+    if (!row_changes_libraries(row) || view_level(call->front->node) < LEVEL_SHARED_FUNCTIONS ||
+        call->front->shards->has_old_server) {
         return false;
     }
     const bool addresses_one_shard = call->front->shards->is_sharded
