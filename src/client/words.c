@@ -86,6 +86,19 @@ static bool put_rules(struct kvapp_client *client, const struct kvapp_word *word
     return true;
 }
 
+/* A leader of release 0.8 would log the call, and only the upgraded members would execute it. */
+static int check_level(struct kvapp_client *client)
+{
+    struct kvapp_levels levels;
+    const int status = kvapp_upgrade(client, false, &levels);
+    return status != 0 || levels.used >= LEVEL_NEWEST_SETTINGS
+               ? status
+               : CLIENT_EXPLAINED(KV_ERR_REFUSED, client,
+                                  "this setting needs feature level %d: upgrade all servers, and "
+                                  "run `kvapp client upgrade finish`",
+                                  LEVEL_NEWEST_SETTINGS);
+}
+
 static int execute_row(struct kvapp_client *client, const struct command_row *row,
                        const struct kvapp_word *words, size_t count, struct kvapp_reply *ret_reply)
 {
@@ -103,8 +116,11 @@ static int execute_row(struct kvapp_client *client, const struct command_row *ro
     command.number = call_number(row, reader_of(command.arguments), 0);
     command.last = uses_random ? (int64_t)io_random(client->loop->io)
                                : sets_newest_settings(row, reader_of(command.arguments));
-    struct kvapp_reply reply;
-    (void)client_call(client, &command, NULL, &reply);
+    const int status = !uses_random && command.last != 0 ? check_level(client) : 0;
+    struct kvapp_reply reply = {.status = status};
+    if (status == 0) {
+        (void)client_call(client, &command, NULL, &reply);
+    }
     buf_done(&arguments);
     size_t cursor = 0;
     struct kvapp_value value;
