@@ -172,7 +172,10 @@ def old_shards_get_a_direct_port_only_after_all_are_upgraded(
         refusal = shards.ask(0, "CONFIG", "SET", "direct-port-offset", 3000)
         expect(isinstance(refusal, resp.Error) and (number == 0 or b"kvapp 0.8" in refusal),
                "the setting is not refused", refusal)
-        if number == 1:
+        if number == 0:
+            native = shards.run("config", "set", "direct-port-offset", "3000")
+            expect(b"needs feature level 12" in native.stderr, "it was sent", native.stderr)
+        else:
             expect(b"kvapp 0.8" in shards.ask(0, "KV.PIN", "PIN", "jobs:"), "a pin is not refused")
             for shard in 0, 1:  # Each shard still has its own libraries.
                 expect_equal(shards.ask(shard, "FUNCTION", "LOAD", LIBRARY), b"early")

@@ -159,6 +159,8 @@ def a_transaction_that_the_first_split_overtakes_claims_no_complete_flush(env: E
         expect_equal(early.pipeline([("MULTI",), ("FLUSHALL",), ("EXEC",)])[-1], [b"OK"])
         for client in early, open_one:
             client.pipeline([("MULTI",), ("FLUSHALL",)])
+        shards.ask(0, "CONFIG", "SET", "check-slots", "off")  # Or its findings refuse the split.
+        shards.clusters[0].wait_equal()
         late.pause()
         early.send(resp.encode("EXEC"))
         shards.split(0)
