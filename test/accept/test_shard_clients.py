@@ -4,11 +4,13 @@ shard's leader is killed in turn. A killed leader stays down until the client us
 Then a shard is split, and the client must not see an error.
 
 The programs in shards/ add the numbers 0, 1, 2... to 12 keys in turn, and print each one that was
-acknowledged. They continue after an error, as an application would.
+acknowledged. They continue after an error, as an application would. With the argument `count`, they
+only print the number of keys.
 """
 # packages: node java maven
 
 import os
+import subprocess
 import sys
 import time
 from pathlib import Path
@@ -56,12 +58,15 @@ def run_through_split(shards: Shards, program: Program) -> None:
     expect_equal(list(program.others), [], "the errors during the split")
 
 
+def variables_for(env: Environment, words: list[str]) -> dict[str, str]:
+    return os.environ | ({"NODE_PATH": npm.packages(env, QUEUES)} if "node" in words else {})
+
+
 def run_through_failovers(env: Environment, words: list[str]) -> tuple[Shards, Program]:
     shards = Shards(env, witness=True).start()
     expect_equal({shards.owner(f"set{index}") for index in range(KEYS)}, {0, 1, 2})
     address = shards.clusters[0].wait_leader().client_address.split(":")
-    variables = os.environ | ({"NODE_PATH": npm.packages(env, QUEUES)} if "node" in words else {})
-    program = Program(env, words + address, variables)
+    program = Program(env, words + address, variables_for(env, words))
     await_all_keys(program)
     pauses = []
     for cluster in shards.clusters:
@@ -86,6 +91,11 @@ def check_library(env: Environment, words: list[str]) -> None:
     stored = {int(member) for index in range(KEYS)
               for member in shards.ask_owner("SMEMBERS", f"set{index}")}
     expect_equal(set(program.numbers["added"]) - stored, set(), "the lost writes")
+    # The client port has all keys, so a client that took it for a node would count them twice.
+    address = shards.await_leader(0).client_address.split(":")
+    counted = subprocess.check_output([*words, *address, "count"], env=variables_for(env, words),
+                                      cwd=QUEUES, timeout=PATIENCE_S)
+    expect_equal(counted.split()[-1:], [b"%d" % KEYS], "the number of keys")
 
 
 @case(timeout=BUILD_S)

@@ -18,6 +18,10 @@ func main() {
 		// By default, go-redis asks for the leaders only once a minute, or after MOVED.
 		ClusterStateReloadInterval: time.Second,
 	})
+	if len(os.Args) > 3 {
+		fmt.Println(cluster.DBSize(ctx).Val())
+		return
+	}
 	for number := 0; ; number++ {
 		key := fmt.Sprint("set", number%12)
 		isMember := false
