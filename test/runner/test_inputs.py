@@ -63,7 +63,7 @@ def a_file_outside_the_product_affects_the_steps_that_read_it(_env: Environment)
                         ("docs/KUBERNETES.md", {"accept_chart", "accept_packages"}),
                         ("debian/rules", {"accept_packages", "accept_release"}),
                         ("test/e2e/test_copies.py", {"mutations_1"})):
-        others = {"accept_twemproxy", "simulator", "fuzz_streams"}
+        others = {"accept_haproxy", "simulator", "fuzz_streams"}
         expect_equal(affected_by(path) & (users | others), users, path)
 
 
