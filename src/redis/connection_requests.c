@@ -58,11 +58,11 @@ struct translation_context redis_translation_context(struct client_connection *c
 }
 
 /* Appends the commands of a request, and its notes to the writer. False: that has an error. */
-static bool translate(struct client_connection *connection, const struct resp_request *request,
+static bool translate(struct redis_connection *redis, const struct resp_request *request,
                       const struct resp_writer *writer, struct pipeline_batch *batch)
 {
+    struct client_connection *connection = redis->connection;
     struct front *front = connection->front;
-    struct redis_connection *redis = redis_of(connection);
     struct redis_request *record = &redis->request;
     struct buf *commands = &batch->commands;
     const struct command_row *row = record->form.row;
@@ -103,8 +103,9 @@ static bool translate(struct client_connection *connection, const struct resp_re
 }
 
 /* The shard that gets the request translates it. Scripts are cached where the client is. */
-static bool take_untranslated(struct client_connection *connection,
-                              const struct resp_request *request, const struct resp_writer *writer)
+__attribute__((noinline)) static bool take_untranslated(struct client_connection *connection,
+                                                        const struct resp_request *request,
+                                                        const struct resp_writer *writer)
 {
     struct redis_request *record = &redis_of(connection)->request;
     const struct command_row *row = record->form.row;
@@ -131,7 +132,8 @@ static void untranslate(struct redis_connection *redis, struct pipeline_batch *b
 bool redis_translate_into(struct client_connection *connection, struct pipeline_batch *batch,
                           const struct resp_request *request, const struct resp_writer *writer)
 {
-    struct redis_request *record = &redis_of(connection)->request;
+    struct redis_connection *redis = redis_of(connection);
+    struct redis_request *record = &redis->request;
     struct buf *commands = pipeline_batch_out(batch);
     if (record->is_relayed) {
         return take_untranslated(connection, request, writer);
@@ -139,7 +141,7 @@ bool redis_translate_into(struct client_connection *connection, struct pipeline_
     const size_t before = commands->size;
     const struct raw_request words = redis_words(record->form.row, request);
     subject_set_words(&words);
-    const bool is_valid = translate(connection, request, writer, batch);
+    const bool is_valid = translate(redis, request, writer, batch);
     subject_set_words(NULL);
     if (!is_valid) {
         record->form.count = 0;
@@ -149,7 +151,7 @@ bool redis_translate_into(struct client_connection *connection, struct pipeline_
     if (record->commands_size <= LARGE_COMMANDS_SIZE_MAX) {
         return true;
     }
-    untranslate(redis_of(connection), batch, writer);
+    untranslate(redis, batch, writer);
     record->form.flags = FORM_EXCEEDS_LIMIT;
     return WITH_ERROR(false, writer,
                       "ERR the request is too large: the limit is %d bytes of keys and values",
