@@ -291,6 +291,7 @@ def a_cache_makes_room_for_an_identical_machine_but_not_for_a_small_one(env: Env
     cluster.lose_shared_machine()
     cluster.replace_shared_machine()
     size = cluster.fill_survivor()
+    expect(size > 1.5 * cluster.full_size, "the dead machine limits the cache", size)
     cluster.add_machine(4, MACHINE_MIB // 2)
     wait_until(lambda: "too_small" in cluster.ask("health"), WAIT_S, "the small machine says so")
     time.sleep(2)

@@ -39,14 +39,15 @@ static bool exceeds_memory(const struct kvapp_node *node, uint64_t size)
                                                      leader->index_size, leader->state_max);
 }
 
-/* Whether this server is smaller than the voters only because it shares its machine. */
+/* Whether this server is smaller than the voters only because it shares its machine. Their limit
+ * can dip for a moment, and a cache that has shrunk for this server would then stay that small. */
 static bool limits_cache(const struct kvapp_node *node)
 {
     const struct copy_response *leader = &node->catch_up->leader;
     const uint64_t others = io_memory_of_others(node->io, memory_share_of_machine(&node->memory));
     return others != 0 && leader->is_cache &&
            memory_is_like_voters(memory_capacity(&node->memory) + others, leader->index_size,
-                                 leader->state_max);
+                                 larger(leader->state_max, leader->peak_size));
 }
 
 /* ---- a server that keeps taking entries ---- */
