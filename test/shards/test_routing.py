@@ -45,7 +45,7 @@ def a_foreign_key_is_redirected_to_its_shard_without_an_effect(env: Environment)
     expect_equal(shards.ask(1, "CLUSTER", "COUNTKEYSINSLOT", slot_of(key)), 1)
     expect_equal(shards.ask(1, "CLUSTER", "GETKEYSINSLOT", slot_of(key), 5), [key.encode()])
     expect_equal(shards.ask(0, "CLUSTER", "COUNTKEYSINSLOT", slot_of(key)), 0)
-    host, port = shards.servers[0].client_address.split(":")
+    host, port = shards.servers[0].direct_address.split(":")
     done = subprocess.run(["redis-cli", "--cluster", "check", f"{host}:{port}",
                            "--cluster-search-multiple-owners"], capture_output=True, check=False)
     expect(done.returncode == 0 and b"3 keys in 3 masters" in done.stdout
