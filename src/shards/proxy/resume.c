@@ -67,7 +67,8 @@ bool resume_begin(struct guest *guest)
     if (link->fence == FENCE_NONE) {
         send_fence(guest->proxy, link);
     }
-    if (link->fence == FENCE_NONE || link->fence == FENCE_SENT) {
+    if (link->fence == FENCE_NONE || link->fence == FENCE_SENT ||
+        !receipts_prepare(link->server->host.node, guest->round.after_index)) {
         return false;
     }
     for (int blocks = 0; blocks <= 1; blocks++) {
@@ -135,7 +136,7 @@ static bool replay(struct guest *guest, uint64_t tag)
         guest->result = (struct result){0};
         if (reply_decode(reply, &guest->result.reply) != 0) {
             (void)fail(guest, KV_ERR_OUTCOME_UNKNOWN,
-                       "the request was executed, but its large reply was lost with the leader");
+                       "the request has reached the log, but its reply was lost with the leader");
             return true;
         }
         const struct reply *found = &guest->result.reply;
