@@ -91,7 +91,8 @@ struct tunnel {
     size_t sent_size;    /* of these, on this link */
     size_t credit;
     bool may_write;
-    bool was_sent; /* on any link */
+    bool was_sent;     /* on any link, */
+    uint64_t identity; /* to the shard with this identity */
     uint32_t expected_count;
     uint32_t reply_count;
     uint32_t skipped_count;  /* replies of a resumed round that have arrived before */

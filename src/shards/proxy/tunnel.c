@@ -213,6 +213,7 @@ static void send_requests(struct tunnel *tunnel)
     }
     if (!tunnel->was_sent) {
         tunnel->round.after_index = carrier_of(tunnel)->link->status.commit_index;
+        tunnel->identity = carrier_of(tunnel)->link->identity;
     }
     tunnel->was_sent = true;
     tunnel->sent_size += bytes.size;
@@ -225,6 +226,11 @@ void tunnel_send(struct tunnel *tunnel)
     if (!carrier->is_ready || send_buffer_size(&carrier->link->out) > LINK_BACKLOG_MAX) {
         wait_for_carrier(tunnel);
         return;
+    }
+    /* A shard that was restored or founded again has another log, and none of the receipts. */
+    if (tunnel_is_busy(tunnel) && tunnel->round.is_resumed &&
+        tunnel->identity != carrier->link->identity) {
+        tunnel_fail(tunnel, "CLUSTERDOWN the shard was replaced");
     }
     if (tunnel->id == 0) {
         open_guest(tunnel);
