@@ -16,8 +16,8 @@ extern const struct command_rows *const shards_front_rows[];
 extern const struct redis_hooks shards_hooks;
 
 static const struct feature shards_feature = {
-    .cluster = {.messages = {FRAME_SPLIT_NOTICE},
-                .take_message = split_received,
+    .cluster = {.messages = {FRAME_SPLIT_NOTICE, FRAME_RECEIPTS},
+                .take_message = shards_take_message,
                 .take_link = shards_accept,
                 .shard_directory = shards_directory,
                 .check_health = shard_health_check},

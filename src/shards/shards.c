@@ -127,6 +127,12 @@ void shards_step(struct kvapp_node *node)
     }
 }
 
+int shards_take_message(struct front *front, uint64_t from, const struct frame *frame)
+{
+    return frame->type == FRAME_RECEIPTS ? proxy_take_receipts(front, from, frame->payload)
+                                         : split_received(front, from, frame);
+}
+
 void shards_flush(struct front *front)
 {
     struct shard_server *server = server_of(front->shards);

@@ -29,6 +29,9 @@ uint64_t shards_next_us(struct kvapp_node *node);
 /* Whether no client waits for a search or a change of the users. shards_stop ends such requests. */
 bool shards_are_drained(const struct kvapp_node *node);
 void shards_stop(struct kvapp_node *node);
+/* Takes a message from another member of this shard. */
+int shards_take_message(struct front *front, uint64_t from, const struct frame *frame);
+
 /* Sends what the turn has produced, which includes the replies of guests. */
 void shards_flush(struct front *front);
 

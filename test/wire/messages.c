@@ -26,7 +26,7 @@ bool message_kind_is_known(int kind)
 {
     return (kind >= 0 && kind <= MESSAGE_SHARD_QUERY_RESULT) ||
            (kind >= MESSAGE_ASSIGNMENT_REQUEST && kind <= MESSAGE_ASSIGNMENT_RESPONSE) ||
-           kind == MESSAGE_TUNNEL || kind == MESSAGE_CONTACTS;
+           kind == MESSAGE_TUNNEL || kind == MESSAGE_RECEIPTS || kind == MESSAGE_CONTACTS;
 }
 
 /* ---- random contents ---- */

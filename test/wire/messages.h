@@ -100,6 +100,7 @@ enum message_kind {
     MESSAGE_ASSIGNMENT_REQUEST = FRAME_ASSIGNMENT_REQUEST,
     MESSAGE_ASSIGNMENT_RESPONSE,
     MESSAGE_TUNNEL = FRAME_TUNNEL,
+    MESSAGE_RECEIPTS = FRAME_RECEIPTS,
     MESSAGE_CONTACTS = FRAME_CONTACT,
     MESSAGE_KIND_COUNT,
 };
@@ -158,6 +159,7 @@ struct message {
         struct shard_status shard_status;
         struct contact_list contacts;
         struct tunnel_message tunnel;
+        struct receipts_message receipts;
         struct shard_directory_notice shard_directory;
         struct shard_page_request page_request;
         struct shard_page page;

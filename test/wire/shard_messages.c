@@ -155,6 +155,16 @@ void shard_message_random(struct prng *prng, struct buf *arena, struct message *
     case MESSAGE_SHARD_RELAY:
         message->relay = (struct shard_relay){first, second, text, bytes};
         break;
+    case MESSAGE_RECEIPTS:
+        message->receipts = (struct receipts_message){first,
+                                                      second,
+                                                      prng_next(prng),
+                                                      prng_next(prng),
+                                                      prng_next(prng) % 2 == 0,
+                                                      first % 2 == 0,
+                                                      second % 2 == 0,
+                                                      bytes};
+        break;
     case MESSAGE_TUNNEL:
         message->tunnel = any_tunnel(prng, text, bytes);
         break;
@@ -205,6 +215,9 @@ void shard_message_encode(const struct message *message, struct buf *out)
     case MESSAGE_SHARD_RELAY:
         shard_relay_encode(&message->relay, out);
         break;
+    case MESSAGE_RECEIPTS:
+        receipts_message_encode(&message->receipts, out);
+        break;
     case MESSAGE_TUNNEL:
         tunnel_message_encode(&message->tunnel, out);
         break;
@@ -243,6 +256,8 @@ int shard_message_decode(struct slice payload, struct message *message)
         return shard_page_decode(payload, &message->page);
     case MESSAGE_SHARD_RELAY:
         return shard_relay_decode(payload, &message->relay);
+    case MESSAGE_RECEIPTS:
+        return receipts_message_decode(payload, &message->receipts);
     case MESSAGE_TUNNEL:
         return tunnel_message_decode(payload, &message->tunnel);
     case MESSAGE_CONTACTS:
@@ -262,6 +277,18 @@ int shard_message_decode(struct slice payload, struct message *message)
 
 #define NUMBER(from, field) text_put_number(out, #field, (uint64_t)(from)->field)
 #define BYTES(from, field) text_put_bytes(out, #field, (from)->field)
+
+static void receipts_text(const struct receipts_message *message, struct buf *out)
+{
+    NUMBER(message, tunnel);
+    NUMBER(message, round);
+    NUMBER(message, after_index);
+    NUMBER(message, last_index);
+    NUMBER(message, is_reply);
+    NUMBER(message, lacks_writes);
+    NUMBER(message, lacks_blocking);
+    BYTES(message, receipts);
+}
 
 static void tunnel_text(const struct tunnel_message *message, struct buf *out)
 {
@@ -395,6 +422,9 @@ void shard_message_text(const struct message *message, struct buf *out)
         NUMBER(&message->relay, users_version);
         BYTES(&message->relay, user);
         BYTES(&message->relay, command);
+        break;
+    case MESSAGE_RECEIPTS:
+        receipts_text(&message->receipts, out);
         break;
     case MESSAGE_TUNNEL:
         tunnel_text(&message->tunnel, out);

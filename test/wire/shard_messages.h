@@ -9,7 +9,7 @@ static inline bool message_is_of_shards(enum message_kind kind)
     return (kind >= MESSAGE_SHARD_HELLO && kind <= MESSAGE_SHARD_RELAY_RESULT) ||
            kind == MESSAGE_SHARD_QUERY || kind == MESSAGE_SHARD_QUERY_RESULT ||
            kind == MESSAGE_ASSIGNMENT_REQUEST || kind == MESSAGE_ASSIGNMENT_RESPONSE ||
-           kind == MESSAGE_TUNNEL || kind == MESSAGE_CONTACTS;
+           kind == MESSAGE_TUNNEL || kind == MESSAGE_RECEIPTS || kind == MESSAGE_CONTACTS;
 }
 
 /* As the functions of messages.h. `message` has its kind. */

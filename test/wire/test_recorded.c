@@ -566,6 +566,10 @@ static void record_shards(struct buf *out)
         .tunnel = 7, .kind = TUNNEL_ROUND, .bytes = slice_of_string("INCR a\r\n")};
     message.tunnel.round = (struct tunnel_round){9, CONTEXT_RESP3, 300, true, 1000, 0};
     record(out, "tunnel", "a round is resumed after a failover", &message);
+    message = (struct message){.kind = MESSAGE_RECEIPTS};
+    message.receipts =
+        (struct receipts_message){.tunnel = 7, .round = 9, .after_index = 1000, .last_index = 1020};
+    record(out, "receipts", "the leader has loaded a snapshot since that round", &message);
 }
 
 static void record_snapshot(struct buf *out)

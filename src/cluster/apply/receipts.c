@@ -1,16 +1,14 @@
 #include "cluster/apply/receipts.h"
 
 #include "cluster/apply/apply.h"
-#include "cluster/interface/view.h"
 #include "cluster/node.h"
 #include "store/large_values/loans.h"
 
 enum {
     GENERATION_MS = 15 * 1000,
     GENERATION_SIZE_MAX = 16 * 1024 * 1024, /* bytes; less on a server with little memory */
-    READ_SIZE = 1024 * 1024,
-    GENERATIONS = 4,      /* of both histories */
-    KEPT_REPLIES_MIN = 4, /* in one generation, however large they are */
+    GENERATIONS = 4,                        /* of both histories */
+    KEPT_REPLIES_MIN = 4,                   /* in one generation, however large they are */
 };
 
 struct receipt {
@@ -79,81 +77,8 @@ void receipts_add(struct kvapp_node *node, const struct entry *entry, const stru
     buf_append(&newer->receipts, &receipt, sizeof receipt);
 }
 
-/* ---- entries that this server has not applied ---- */
-
-static void add_skipped(struct skipped_receipts *skipped, const struct entry *entry)
-{
-    struct forwarded_command logged;
-    if (entry_is_forwarded(entry_inner_kind(entry->kind, entry->payload)) &&
-        forwarded_command_decode(entry_forwarded(entry->kind, entry->payload), &logged) == 0 &&
-        (logged.tag & TAG_RECEIPT) != 0) {
-        const struct receipt receipt = {.tag = logged.tag, .index = entry->index};
-        struct receipt_generation *all =
-            (logged.tag & TAG_BLOCKING) != 0 ? &skipped->of_blocking : &skipped->of_writes;
-        buf_append(&all->receipts, &receipt, sizeof receipt);
-    }
-}
-
-static void read_skipped(struct skipped_receipts *skipped)
-{
-    struct kvapp_node *node = skipped->node;
-    skipped->is_reading = skipped->next_index <= skipped->last_index &&
-                          skipped->next_index > raft_base_index(node->core.raft);
-    if (skipped->is_reading) {
-        storage_read_start(node->core.storage, &skipped->read, skipped->next_index,
-                           skipped->last_index, READ_SIZE);
-    }
-}
-
-static void on_read(struct storage_read *read, int err, struct slice entries, uint64_t count,
-                    const char *)
-{
-    struct skipped_receipts *skipped = CONTAINER_OF(read, struct skipped_receipts, read);
-    skipped->is_reading = false;
-    if (err != 0 || !view_is_serving(skipped->node)) {
-        return;
-    }
-    for (uint64_t i = 0; i < count; i++, skipped->next_index++) {
-        struct entry entry;
-        size_t size;
-        CHECK(entry_decode(entries, &entry, &size) == 0);
-        add_skipped(skipped, &entry);
-        entries = slice_after(entries, size);
-    }
-    read_skipped(skipped);
-}
-
-/* Whether the last read was meant to cover all skipped entries after this one. */
-static bool has_tried(const struct kvapp_node *node, uint64_t after_index)
-{
-    const struct skipped_receipts *skipped = &node->apply->receipts.skipped;
-    return skipped->last_index == node->core.skipped_index &&
-           skipped->first_index <= after_index + 1;
-}
-
-bool receipts_prepare(struct kvapp_node *node, uint64_t after_index)
-{
-    struct skipped_receipts *skipped = &node->apply->receipts.skipped;
-    if (after_index >= node->core.skipped_index || after_index < raft_base_index(node->core.raft)) {
-        return true;
-    }
-    if (!skipped->is_reading && !has_tried(node, after_index)) {
-        generation_done(&skipped->of_writes);
-        generation_done(&skipped->of_blocking);
-        *skipped = (struct skipped_receipts){.node = node,
-                                             .read.on_done = on_read,
-                                             .first_index = after_index + 1,
-                                             .next_index = after_index + 1,
-                                             .last_index = node->core.skipped_index};
-        read_skipped(skipped);
-    }
-    return !skipped->is_reading;
-}
-
-/* ---- finding ---- */
-
 static void find_in(const struct receipt_generation *generation, uint64_t tag, uint64_t after_index,
-                    struct buf *out)
+                    uint64_t last_index, struct buf *out)
 {
     size_t count;
     const struct receipt *all = receipts_of(generation, &count);
@@ -161,7 +86,7 @@ static void find_in(const struct receipt_generation *generation, uint64_t tag, u
     while (first > 0 && all[first - 1].index > after_index) {
         first--;
     }
-    for (size_t i = first; i < count; i++) {
+    for (size_t i = first; i < count && all[i].index <= last_index; i++) {
         if (((all[i].tag ^ tag) & TAG_SERIES) == 0) {
             buf_put_u64(out, all[i].tag);
             buf_put_sized(out,
@@ -171,25 +96,22 @@ static void find_in(const struct receipt_generation *generation, uint64_t tag, u
     }
 }
 
+uint64_t receipts_skipped_index(const struct kvapp_node *node)
+{
+    return node->core.skipped_index;
+}
+
 bool receipts_find(const struct kvapp_node *node, uint64_t tag, uint64_t after_index,
-                   struct buf *out)
+                   uint64_t last_index, struct buf *out)
 {
     const struct receipt_history *history = history_of(node, tag);
-    const struct skipped_receipts *skipped = &node->apply->receipts.skipped;
-    const bool has_skipped =
-        has_tried(node, after_index) && skipped->next_index > skipped->last_index;
-    find_in((tag & TAG_BLOCKING) != 0 ? &skipped->of_blocking : &skipped->of_writes, tag,
-            after_index, out);
-    find_in(&history->older, tag, after_index, out);
-    find_in(&history->newer, tag, after_index, out);
-    return history->forgotten_index <= after_index &&
-           (node->core.skipped_index <= after_index || has_skipped);
+    find_in(&history->older, tag, after_index, last_index, out);
+    find_in(&history->newer, tag, after_index, last_index, out);
+    return history->forgotten_index <= after_index && node->core.skipped_index <= after_index;
 }
 
 void receipts_done(struct receipts *receipts)
 {
-    generation_done(&receipts->skipped.of_writes);
-    generation_done(&receipts->skipped.of_blocking);
     generation_done(&receipts->of_writes.older);
     generation_done(&receipts->of_writes.newer);
     generation_done(&receipts->of_blocking.older);

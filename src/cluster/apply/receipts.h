@@ -3,7 +3,6 @@
 #define CLUSTER_APPLY_RECEIPTS_H
 
 #include "cluster/interface/receipts.h"
-#include "log/storage.h"
 
 struct entry;
 
@@ -20,25 +19,11 @@ struct receipt_history {
     uint64_t forgotten_index; /* of the newest receipt that was dropped */
 };
 
-/* The receipts of entries that a loaded snapshot covers. They are read from the log when they are
- * first needed, and have no replies. */
-struct skipped_receipts {
-    struct kvapp_node *node;
-    struct storage_read read;
-    bool is_reading;
-    uint64_t first_index;
-    uint64_t next_index;
-    uint64_t last_index;
-    struct receipt_generation of_writes;
-    struct receipt_generation of_blocking;
-};
-
 /* Blocking commands are asked about after a longer time, so other writes must not crowd them out.
  */
 struct receipts {
     struct receipt_history of_writes;
     struct receipt_history of_blocking;
-    struct skipped_receipts skipped;
 };
 
 /* Keeps the reply to an applied entry that has a struct forwarded_command, if its tag asks for

@@ -21,14 +21,15 @@ static const uint64_t TAG_BLOCKING = UINT64_C(1) << 61;
 static const uint64_t TAG_PLACE = 0xffff;
 static const uint64_t TAG_SERIES = (TAG_BLOCKING - 1) & ~TAG_PLACE;
 
-/* A server that has loaded a snapshot reads the tags of the entries before it from the log. Call
- * this until it returns true, and then receipts_find. */
-bool receipts_prepare(struct kvapp_node *node, uint64_t after_index);
+/* Returns the last entry of the snapshot that this server has loaded. It has no receipts up to
+ * there. */
+uint64_t receipts_skipped_index(const struct kvapp_node *node);
 
-/* Appends the receipts of a series that come after an entry, the oldest first. Each is a tag u64
- * and a sized reply, which is empty if it was not kept. Returns false if this server may
- * lack some. `tag` has the series, and TAG_BLOCKING if its commands block. */
+/* Appends the receipts of a series from the entries after `after_index` up to `last_index`, the
+ * oldest first. Each is a tag u64 and a sized reply, which is empty if it was too large to keep.
+ * Returns false if this server may lack some of those that it has applied. `tag` has the series,
+ * and TAG_BLOCKING if its commands block. */
 bool receipts_find(const struct kvapp_node *node, uint64_t tag, uint64_t after_index,
-                   struct buf *out);
+                   uint64_t last_index, struct buf *out);
 
 #endif

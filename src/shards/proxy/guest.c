@@ -131,6 +131,7 @@ static void begin_round(struct guest *guest, const struct tunnel_round *round)
     guest->round = *round;
     guest->first_request = redis_of(guest->connection)->request_count - guest->control_count;
     guest->awaits_fence = round->is_resumed;
+    guest->asked_ms = guest->deadline_ms = 0;
     guest->lacks_receipts[false] = guest->lacks_receipts[true] = false;
     guest->replayed_size = 0;
     buf_done(&guest->receipts);

@@ -279,6 +279,8 @@ struct guest {
     uint64_t control_count; /* of the requests so far, those without a reply */
     uint64_t first_request; /* of the round, among the others */
     bool awaits_fence;      /* The round is resumed, and its receipts may be incomplete so far. */
+    uint64_t asked_ms;      /* when the other members were last asked for receipts, */
+    uint64_t deadline_ms;   /* and until when; 0: they were not asked */
     struct buf receipts;    /* of that round, from `replayed_size` on */
     size_t replayed_size;
     bool owes_ids;          /* An XREAD has begun, and its ids may still be replaced. */

@@ -32,6 +32,9 @@ void proxy_link_has_status(struct link *link);
 int proxy_take_message(struct link *link, struct slice payload);
 void proxy_link_lost(struct link *link);
 
+/* Takes a FRAME_RECEIPTS from another member: resume.c. */
+int proxy_take_receipts(struct front *front, uint64_t from, struct slice payload);
+
 /* ---- Redis connections: see redis/hooks.h ---- */
 
 /* Decides where a request runs, or rejects it: routes.c. */

@@ -12,6 +12,9 @@
  * The receipts are complete once the link is *fenced*: the other server's earlier links are closed,
  * their guests' requests have ended, and a later entry is applied. An earlier leader cannot add
  * any, because a write with such a tag is never forwarded.
+ *
+ * A leader that has loaded a snapshot, as after a restart, asks the other members for the receipts
+ * of the entries that it has skipped.
  */
 #include "shards/proxy/internal.h"
 
@@ -19,6 +22,8 @@
 #include "base/hash.h"
 #include "cluster/interface/receipts.h"
 #include "store/encoding/reply_value.h"
+
+enum { SENT_RECEIPTS_SIZE_MAX = 512 * 1024 };
 
 /* ---- the fence ---- */
 
@@ -56,9 +61,64 @@ static void send_fence(struct proxy *proxy, struct link *link)
     node_wake(proxy->server->host.node);
 }
 
-static uint64_t series_of(const struct guest *guest)
+/* ---- finding the receipts ---- */
+
+static uint64_t series_of(uint64_t round)
 {
-    return TAG_RECEIPT | (guest->round.id & TAG_SERIES);
+    return TAG_RECEIPT | (round & TAG_SERIES);
+}
+
+/* Adds this server's receipts after an entry to those of the guest, which can then run. */
+static void add_own_receipts(struct guest *guest, uint64_t after_index)
+{
+    const struct link *link = guest->link;
+    for (int blocks = 0; blocks <= 1; blocks++) {
+        const bool has_all = receipts_find(link->server->host.node,
+                                           series_of(guest->round.id) | (blocks ? TAG_BLOCKING : 0),
+                                           after_index, UINT64_MAX, &guest->receipts);
+        guest->lacks_receipts[blocks] |= !has_all || link->fence == FENCE_FAILED;
+    }
+    guest->awaits_fence = false;
+}
+
+static void send_to_member(struct front *front, uint64_t id, const struct receipts_message *message)
+{
+    struct send_buffer *out = peers_send_buffer(front->peers, id);
+    if (out != NULL) {
+        receipts_message_encode(message, send_buffer_begin(out));
+        send_buffer_end(out);
+        node_wake(front->node);
+    }
+}
+
+/* Asks once per heartbeat, since a member may still have to apply the entries. Returns false if no
+ * reply can be expected any longer. */
+static bool ask_members(struct guest *guest)
+{
+    const struct shard_server *server = guest->proxy->server;
+    struct front *front = guest->connection->front;
+    const uint64_t now_ms = shard_now_ms(server);
+    if (guest->deadline_ms == 0) {
+        guest->deadline_ms = now_ms + shard_silence_ms(server);
+    } else if (now_ms < guest->asked_ms + shard_heartbeat_ms(server)) {
+        return true;
+    }
+    const struct members members = view_members(front->node);
+    const struct receipts_message request = {.tunnel = guest->node.hash,
+                                             .round = guest->round.id,
+                                             .after_index = guest->round.after_index,
+                                             .last_index = receipts_skipped_index(front->node)};
+    bool has_asked = false;
+    guest->asked_ms = now_ms;
+    for (const struct member_view *member = members.at; member < members.at + members.count;
+         member++) {
+        if (member->id != front->config->id && !member->is_witness &&
+            member->peer.protocol >= LEVEL_TUNNELS) {
+            send_to_member(front, member->id, &request);
+            has_asked = true;
+        }
+    }
+    return has_asked && now_ms < guest->deadline_ms;
 }
 
 bool resume_begin(struct guest *guest)
@@ -68,17 +128,58 @@ bool resume_begin(struct guest *guest)
         send_fence(guest->proxy, link);
     }
     if (link->fence == FENCE_NONE || link->fence == FENCE_SENT ||
-        !receipts_prepare(link->server->host.node, guest->round.after_index)) {
+        (guest->round.after_index < receipts_skipped_index(link->server->host.node) &&
+         ask_members(guest))) {
         return false;
     }
-    for (int blocks = 0; blocks <= 1; blocks++) {
-        const bool has_all =
-            receipts_find(link->server->host.node, series_of(guest) | (blocks ? TAG_BLOCKING : 0),
-                          guest->round.after_index, &guest->receipts);
-        guest->lacks_receipts[blocks] = !has_all || link->fence == FENCE_FAILED;
-    }
-    guest->awaits_fence = false;
+    add_own_receipts(guest, guest->round.after_index);
     return true;
+}
+
+/* A member that cannot help stays silent. A witness applies no commands, so it never can. */
+static void reply_with_receipts(struct front *front, uint64_t to, struct receipts_message message)
+{
+    const struct kvapp_node *node = front->node;
+    if (front->config->is_witness || view_map(node) == NULL ||
+        kv_applied_index(view_keys(node)) < message.last_index ||
+        receipts_skipped_index(node) > message.after_index) {
+        return;
+    }
+    const uint64_t series = series_of(message.round);
+    struct buf receipts = {0};
+    message.is_reply = true;
+    message.lacks_writes =
+        !receipts_find(node, series, message.after_index, message.last_index, &receipts);
+    message.lacks_blocking = !receipts_find(node, series | TAG_BLOCKING, message.after_index,
+                                            message.last_index, &receipts);
+    message.receipts = buf_slice(&receipts);
+    if (receipts.size <= SENT_RECEIPTS_SIZE_MAX) {
+        send_to_member(front, to, &message);
+    }
+    buf_done(&receipts);
+}
+
+int proxy_take_receipts(struct front *front, uint64_t from, struct slice payload)
+{
+    struct receipts_message message;
+    if (receipts_message_decode(payload, &message) != 0) {
+        return KV_ERR_MALFORMED;
+    }
+    if (!message.is_reply) {
+        reply_with_receipts(front, from, message);
+        return 0;
+    }
+    struct hash_node *node = hash_table_find(&proxy_of(front)->guests, message.tunnel);
+    struct guest *guest = node == NULL ? NULL : CONTAINER_OF(node, struct guest, node);
+    if (guest != NULL && guest->awaits_fence && guest->deadline_ms != 0 &&
+        guest->round.id == message.round && guest->round.after_index == message.after_index) {
+        buf_set(&guest->receipts, message.receipts);
+        guest->lacks_receipts[false] = message.lacks_writes;
+        guest->lacks_receipts[true] = message.lacks_blocking;
+        add_own_receipts(guest, message.last_index);
+        node_wake(front->node);
+    }
+    return 0;
 }
 
 bool guest_may_replay(const struct redis_connection *redis)
@@ -110,7 +211,8 @@ static uint64_t tag_of(const struct redis_connection *redis, const struct reques
 {
     const struct batch_command *command = &redis->sent.command;
     const uint64_t form[] = {earlier_count, command->count, command->is_list, command->is_shared};
-    return series_of(redis->guest) | (hash_bytes_seeded(form, sizeof form, 0) & TAG_PLACE) |
+    return series_of(redis->guest->round.id) |
+           (hash_bytes_seeded(form, sizeof form, 0) & TAG_PLACE) |
            (request->is_script ? TAG_SCRIPT : 0) | (redis->batch.is_blocking ? TAG_BLOCKING : 0);
 }
 
@@ -136,7 +238,7 @@ static bool replay(struct guest *guest, uint64_t tag)
         guest->result = (struct result){0};
         if (reply_decode(reply, &guest->result.reply) != 0) {
             (void)fail(guest, KV_ERR_OUTCOME_UNKNOWN,
-                       "the request has reached the log, but its reply was lost with the leader");
+                       "the request was executed, but its large reply was lost with the leader");
             return true;
         }
         const struct reply *found = &guest->result.reply;

@@ -112,8 +112,9 @@ enum frame_type {
     /* Between a machine's agent and a server: wire/peer_frames/assignment.h. */
     FRAME_ASSIGNMENT_REQUEST = 76,
     FRAME_ASSIGNMENT_RESPONSE = 77,
-    FRAME_TUNNEL = 80,  /* Between shards: wire/peer_frames/tunnel.h. */
-    FRAME_CONTACT = 90, /* Between servers: wire/peer_frames/contact.h. */
+    FRAME_TUNNEL = 80,   /* Between shards: wire/peer_frames/tunnel.h. */
+    FRAME_RECEIPTS = 81, /* Between members: wire/peer_frames/tunnel.h. */
+    FRAME_CONTACT = 90,  /* Between servers: wire/peer_frames/contact.h. */
 };
 
 struct frame {

@@ -30,3 +30,15 @@ static void tunnel_message_fields(struct codec *codec, struct tunnel_message *me
 }
 
 DEFINE_MESSAGE(tunnel_message, FRAME_TUNNEL)
+
+static void receipts_message_fields(struct codec *codec, struct receipts_message *message)
+{
+    codec_u64(codec, &message->tunnel);
+    codec_u64(codec, &message->round);
+    codec_u64(codec, &message->after_index);
+    codec_u64(codec, &message->last_index);
+    codec_flags(codec, &message->is_reply, &message->lacks_writes, &message->lacks_blocking);
+    codec_sized(codec, &message->receipts);
+}
+
+DEFINE_MESSAGE(receipts_message, FRAME_RECEIPTS)

@@ -53,7 +53,22 @@ struct tunnel_message {
     struct slice bytes;
 };
 
+/* A leader asks another member for the receipts of a round, and that member replies. */
+struct receipts_message {
+    uint64_t tunnel;
+    uint64_t round;
+    uint64_t after_index; /* The request covers the entries after this one, */
+    uint64_t last_index;  /* up to this one. */
+    bool is_reply;
+    /* Only in a reply: */
+    bool lacks_writes;
+    bool lacks_blocking;
+    struct slice receipts; /* as receipts_find appends them */
+};
+
 /* These follow the rules of native.h. */
+void receipts_message_encode(const struct receipts_message *message, struct buf *out);
+int receipts_message_decode(struct slice payload, struct receipts_message *ret_message);
 void tunnel_message_encode(const struct tunnel_message *message, struct buf *out);
 int tunnel_message_decode(struct slice payload, struct tunnel_message *ret_message);
 
