@@ -1,7 +1,6 @@
 /*
  * What a process needs to leave evidence of its own crash: memory that outlives it, handlers for
- * fatal signals, and a timer that interrupts endless loops. Implemented in crash/mapping.c and
- * crash/guard.c.
+ * fatal signals, and a timer that interrupts endless loops. Implemented in crash/.
  */
 #ifndef IO_CRASH_H
 #define IO_CRASH_H
@@ -54,8 +53,24 @@ struct io_guard {
 bool io_guard_start(struct io_guard *guard);
 void io_guard_stop(struct io_guard *guard);
 
-/* For a process that is about to die: writes a few bytes to a stream immediately, without waiting.
- * If an earlier send is incomplete, the receiver gets a corrupt stream. */
+/* Work that a signal handler hands to a thread, because it is not async-signal-safe. */
+struct io_errand {
+    void (*run)(struct io_errand *errand);
+    void *backend;
+};
+
+/* Returns 0, or a negative errno. Without its thread, an errand never runs. */
+int io_errand_init(struct io_errand *errand, void (*run)(struct io_errand *errand));
+void io_errand_done(struct io_errand *errand);
+
+/* Both are async-signal-safe. A handler must limit its wait, since the errand may need a lock that
+ * the interrupted code holds. Until the errand has ended, leave its data alone. */
+void io_errand_start(const struct io_errand *errand);
+void io_errand_wait(const struct io_errand *errand, uint32_t wait_ms);
+
+/* For a process that may be about to die: writes a few bytes to a stream immediately, without
+ * waiting. If an earlier send is incomplete, the receiver gets a corrupt stream, and closes it.
+ * TLS allocates memory, so a handler that returns to the program must use an errand. */
 void io_send_before_crash(struct io *io, struct io_stream *stream, struct slice bytes);
 
 /* Returns the resident memory of this process; 0 if unknown. Async-signal-safe. */

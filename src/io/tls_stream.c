@@ -202,6 +202,11 @@ struct slice tls_encrypt_now(struct tls_stream *tls, struct slice bytes)
     return buf_slice(&tls->out);
 }
 
+void tls_note_sent(struct tls_stream *tls, size_t size)
+{
+    buf_consume(&tls->out, size);
+}
+
 /* Starts the next send of the backend, if there is something to send. */
 static void send_more(struct tls_stream *tls)
 {

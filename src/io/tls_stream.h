@@ -41,6 +41,8 @@ void tls_stream_free(struct tls_stream *tls);
 /* For io_send_before_crash: encrypts the bytes, and returns everything that the backend has not
  * been given yet. */
 struct slice tls_encrypt_now(struct tls_stream *tls, struct slice bytes);
+/* The caller has sent the first `size` of those bytes itself. */
+void tls_note_sent(struct tls_stream *tls, size_t size);
 
 /* ---- internal to tls*.c ---- */
 

@@ -12,7 +12,7 @@ enum {
     TICK_GROWTH = 32 * 1024 * 1024, /* what a call can allocate between two ticks */
     DEFAULT_MS = 60 * 1000,         /* of --watchdog */
     WARNING_MS = 20 * 1000,         /* for how long the others refuse a request after a warning */
-    SEAL_WAIT_MS = 200,
+    ALARM_WAIT_MS = 200,            /* for the thread that sends the warning or seals the record */
 };
 
 /* `machine` is NULL if the subject does not run in the state machine. */
@@ -41,6 +41,21 @@ static struct evidence evidence_of(const struct subject *subject,
 struct evidence watchdog_paused_evidence(const struct kvapp_node *node)
 {
     return evidence_of(&state_machine_pauser(&node->machine)->subject, &node->machine);
+}
+
+/* Runs on another thread, beside the read. A read touches neither the members nor their links. */
+static void send_warning(struct io_errand *errand)
+{
+    const struct quarantine *quarantine = CONTAINER_OF(errand, struct quarantine, watchdog.warning);
+    const struct kvapp_node *node = quarantine->node;
+    struct suspects suspects = {0};
+    evidence_add_to(&quarantine->watchdog.alarm, &suspects, io_wall_ms(node->io) + WARNING_MS);
+    quarantine_send_warning(node, &suspects);
+}
+
+void watchdog_await_warning(const struct kvapp_node *node)
+{
+    io_errand_wait(&node->quarantine->watchdog.warning, UINT32_MAX);
 }
 
 /* ---- in signal handlers ---- */
@@ -94,11 +109,10 @@ static void raise_alarm(struct kvapp_node *node)
     watchdog->is_alarmed = true;
     watchdog->alarm = present_evidence(node);
     if (state_machine_is_query(&node->machine)) {
-        struct suspects suspects = {0};
-        evidence_add_to(&watchdog->alarm, &suspects, io_wall_ms(node->io) + WARNING_MS);
-        quarantine_send_warning(node, &suspects);
+        io_errand_start(&watchdog->warning);
+        io_errand_wait(&watchdog->warning, ALARM_WAIT_MS);
     } else {
-        io_mapping_seal(&node->quarantine->mapping, SEAL_WAIT_MS);
+        io_mapping_seal(&node->quarantine->mapping, ALARM_WAIT_MS);
     }
 }
 
@@ -184,6 +198,11 @@ void watchdog_start(struct kvapp_node *node)
     const struct kvapp_node_options *options = &node->options;
     watchdog->is_strict = options->watchdog_ms < least(DEFAULT_MS, options->command_time_limit_ms);
     watchdog->is_started = true;
+    if (io_errand_init(&watchdog->warning, send_warning) != 0) {
+        TRACE(&node->trace, TRACE_WARN,
+              "the watchdog cannot start its thread, so the other servers hear of a harmful read "
+              "only after it has crashed this one: raise the limit on processes (ulimit -u)");
+    }
     if (!io_guard_start(&watchdog->guard)) {
         TRACE(&node->trace, TRACE_WARN,
               "the watchdog cannot create its timers, so a command that never finishes is not "
@@ -195,6 +214,7 @@ void watchdog_stop(struct watchdog *watchdog)
 {
     if (watchdog->is_started) {
         io_guard_stop(&watchdog->guard);
+        io_errand_done(&watchdog->warning);
         watchdog->is_started = false;
     }
 }

@@ -27,10 +27,14 @@ struct watchdog {
     uint64_t resident_before;  /* memory of the process at the first tick of the present call */
     volatile bool is_alarmed;  /* The state machine's present call may kill the process. */
     struct evidence alarm;
+    struct io_errand warning; /* tells the other members of an alarm about a read */
 };
 
 void watchdog_start(struct kvapp_node *node);
 void watchdog_stop(struct watchdog *watchdog);
+
+/* Call it if `is_alarmed` whenever the call pauses or ends, before anything else uses the links. */
+void watchdog_await_warning(const struct kvapp_node *node);
 
 /* Call it if `is_alarmed` when the call ends, and again in each turn until it returns true. Until
  * then the call's effect must stay invisible, because the sealed crash record says that the call

@@ -262,6 +262,10 @@ static bool run(struct state_machine *machine)
     }
     machine->task.pauser.allocations =
         may_allocate ? machine->task.pauser.allocations : allocations;
+    if (!quarantine_is_alarmed(node_of(machine)->quarantine)) {
+        return has_ended;
+    }
+    watchdog_await_warning(node_of(machine));
     return has_ended && may_end(machine);
 }
 

@@ -153,9 +153,13 @@ void io_guard_stop(struct io_guard *guard)
 void io_send_before_crash(struct io *io, struct io_stream *stream, struct slice bytes)
 {
     const int fd = stream->is_proxy ? -1 : io_stream_descriptor(io, stream);
-    if (fd >= 0) {
-        const struct slice sent = stream->tls == NULL ? bytes : tls_encrypt_now(stream->tls, bytes);
-        (void)send(fd, sent.data, sent.size, MSG_DONTWAIT | MSG_NOSIGNAL);
+    if (fd < 0) {
+        return;
+    }
+    const struct slice out = stream->tls == NULL ? bytes : tls_encrypt_now(stream->tls, bytes);
+    const ssize_t sent = send(fd, out.data, out.size, MSG_DONTWAIT | MSG_NOSIGNAL);
+    if (stream->tls != NULL && sent > 0) {
+        tls_note_sent(stream->tls, (size_t)sent);
     }
 }
 

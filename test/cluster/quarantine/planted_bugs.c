@@ -14,6 +14,7 @@
 #include "search/state/words.h"
 #include "store/commands/operations.h"
 
+#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -38,6 +39,16 @@ static void spin(clock_t ticks)
     }
 }
 
+/* Spends a second in the allocator, mostly with its lock held. */
+static void churn(void)
+{
+    for (const clock_t until = clock() + CLOCKS_PER_SEC; clock() < until;) {
+        for (int i = 0; i < 100; i++) {
+            (void)malloc_trim(0);
+        }
+    }
+}
+
 /* Holds much memory for two seconds, and then succeeds. */
 static void hoard(void)
 {
@@ -58,6 +69,9 @@ static void set_off(struct slice bytes, const char *place)
     }
     if (names(bytes, place, "slow")) {
         spin(CLOCKS_PER_SEC);
+    }
+    if (names(bytes, place, "churn")) {
+        churn();
     }
     if (names(bytes, place, "hoard")) {
         hoard();

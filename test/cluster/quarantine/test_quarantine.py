@@ -429,6 +429,37 @@ def a_read_crashes_only_one_server_if_members_use_tls(env: Environment) -> None:
 
 
 @case(timeout=60)
+def a_warning_about_a_slow_read_harms_neither_the_server_nor_its_links(env: Environment) -> None:
+    """The watchdog's signal interrupts the read inside the allocator, which TLS needs too."""
+    use_release(env)
+    authority = Authority(env.folder)
+    options = ["--tls=allow", "--tls-ca", authority.path, "--tls-cert", authority.sign("node")]
+    cluster = start(env, arguments=[*options, "--watchdog", "12s"])
+    server = cluster.followers()[0]
+    for number in range(3):
+        expect_equal(attempt(server, ("HLEN", f"execute:churn {number}"), timeout=15), [0])
+        wait_for_writes(cluster.servers)
+    expect_equal([line for other in cluster.servers for line in other.log().splitlines()
+                  if "bad record mac" in line], [])
+
+
+@case(timeout=60)
+def an_endless_read_is_refused_elsewhere_while_it_runs(env: Environment) -> None:
+    authority = Authority(env.folder)
+    options = ["--tls=allow", "--tls-ca", authority.path, "--tls-cert", authority.sign("node")]
+    cluster = start(env, arguments=[*options, "--watchdog", "30s"])
+    first, second = cluster.followers()
+    request = ("HGET", "key", "execute:loop")
+    until = first.cpu_seconds() + 2  # The warning comes after 1.25 s, and the crash after 5 s.
+    with resp.Connection(first.client_address) as redis:
+        redis.send(resp.encode(*request))
+        wait_until(lambda: first.cpu_seconds() > until, 30, "the read runs")
+        expect(is_refusal((attempt(second, request) or [0])[0]), "the retry is refused")
+        expect(first.running, "the first server still runs")
+    first.kill()
+
+
+@case(timeout=60)
 def an_endless_read_crashes_only_one_server(env: Environment) -> None:
     crash_once(start(env, 3, WATCHDOG), ("HGET", "key", "execute:loop"))
 
