@@ -114,7 +114,7 @@ def a_client_that_reads_gets_backpressure(env: Environment) -> None:
 
 @case(timeout=120)
 def a_backlog_of_writes_does_not_hold_up_ping_and_info(env: Environment) -> None:
-    cluster = env.cluster(arguments=["--memory-max", "64M"])
+    cluster = env.cluster(arguments=["--memory-max", "64M"], binary=release_of(env))
     leader = cluster.wait_settled()
     followers = cluster.followers()
     with contextlib.ExitStack() as stack:
