@@ -136,7 +136,10 @@ def selected_keys_are_exported_as_json(env: Environment) -> None:
         def export(title: str) -> list[dict]:
             page.press(title, "#list")
             page.press("Export")
-            path = wait_until(lambda: glob.glob(env.folder + "/*.json"), WAIT_S, "a download")[0]
+            # The browser reserves the name with an empty file, which it then replaces.
+            pattern = env.folder + "/*.json"
+            path = wait_until(lambda: list(filter(os.path.getsize, glob.glob(pattern))),
+                              WAIT_S, "a download")[0]
             with open(path, encoding="utf-8") as file:
                 keys = json.load(file)
             os.remove(path)
