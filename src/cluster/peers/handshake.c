@@ -241,12 +241,14 @@ static void accept_peer(struct inbound *inbound, const struct peer_hello *hello)
     inbound->membership_index = hello->membership_index;
     inbound->purpose = hello->purpose;
     inbound->priority = hello->priority;
+    inbound->level = hello->protocol_max;
+    inbound->is_witness = hello->witness;
     if (hello->purpose == PEER_MESSAGES) {
         io_timer_cancel(node->io, &inbound->deadline);
         char address[ADDRESS_SIZE_MAX];
         text_copy(address, sizeof address, hello->address);
         other_cluster_note_peer(node);
-        peers_note_hello(node, hello, address);
+        peers_note_hello(inbound, hello, address);
         waits_lost(node, hello->from); /* Answers on its old connection may be lost. */
         if (io_tls_is_on(inbound->stream)) {
             inbound_uses_tls(inbound);

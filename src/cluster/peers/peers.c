@@ -32,6 +32,13 @@ static size_t find_slot(const struct peers *peers, uint64_t id)
     return i;
 }
 
+static void note_facts(struct outbound *outbound, const struct inbound *inbound)
+{
+    outbound->level = inbound->level;
+    outbound->is_witness = inbound->is_witness;
+    outbound->is_of_other_shard = inbound->shard != own_shard_option(outbound->node);
+}
+
 static void add(struct kvapp_node *node, uint64_t id, const char *address)
 {
     size_t slot = find_slot(node->peers, 0);
@@ -44,8 +51,11 @@ static void add(struct kvapp_node *node, uint64_t id, const char *address)
     struct snapshot_send *transfer = &node->peers->snapshot_sends[slot];
     *transfer = (struct snapshot_send){.state = SNAPSHOT_SEND_IDLE};
     outbound_init(outbound, node, id, address, PEER_MESSAGES);
+    /* A connected peer sends no further Hello, and its last one may have gone to an old slot. */
     const struct inbound *inbound = inbound_of(node->peers, id, PEER_MESSAGES);
-    outbound->is_of_other_shard = inbound != NULL && inbound->shard != own_shard_option(node);
+    if (inbound != NULL) {
+        note_facts(outbound, inbound);
+    }
     /* --cluster may have a newer address than the membership: if most members move at once, no
      * leader can be elected to log the new addresses. But for an id that was just added, it has the
      * address of a removed server. */
@@ -195,8 +205,10 @@ static bool is_overdue(const struct outbound *outbound, uint64_t us)
            io_now_us(outbound->node->io) - outbound->state_since_us > us;
 }
 
-void peers_note_hello(struct kvapp_node *node, const struct peer_hello *hello, const char *address)
+void peers_note_hello(const struct inbound *inbound, const struct peer_hello *hello,
+                      const char *address)
 {
+    struct kvapp_node *node = inbound->node;
     if (find_slot(node->peers, hello->from) == node->peers->outbound_count) {
         const struct raft_member *member = node_member(&node->core, hello->from);
         add(node, hello->from, member == NULL ? address : member->address);
@@ -210,9 +222,7 @@ void peers_note_hello(struct kvapp_node *node, const struct peer_hello *hello, c
         memory_forget_member(&node->memory, hello->from);
     }
     outbound->empty_us = 0;
-    outbound->level = hello->protocol_max;
-    outbound->is_witness = hello->witness;
-    outbound->is_of_other_shard = hello->shard != own_shard_option(node);
+    note_facts(outbound, inbound);
     bool is_different = strcmp(outbound->member_address, address) != 0;
     (void)snprintf(outbound->reported_address, sizeof outbound->reported_address, "%s",
                    is_different ? address : "");

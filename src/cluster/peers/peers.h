@@ -248,6 +248,8 @@ struct inbound {
     uint64_t membership_index; /* of the newest membership with the peer, as the peer reports */
     uint32_t priority;         /* the peer's --priority */
     uint32_t shard;            /* its --shard */
+    uint32_t level;            /* the feature level that it understands */
+    bool is_witness;
     enum peer_purpose purpose;
 
     struct buf protections; /* the payload of the newest Protections message; empty: none */
@@ -490,7 +492,8 @@ void peers_update(struct kvapp_node *node);
 
 /* A peer has connected to this server: it is reachable now. If the peer says that it has no
  * connection from this server, this server reconnects to it. */
-void peers_note_hello(struct kvapp_node *node, const struct peer_hello *hello, const char *address);
+void peers_note_hello(const struct inbound *inbound, const struct peer_hello *hello,
+                      const char *address);
 
 /* Reconnects to peers that have not connected to this server within `timeout_us`. */
 void peers_reconnect_silent(struct peers *peers, uint64_t timeout_us);
