@@ -51,6 +51,12 @@ def start(env: Environment, size: int = 3, arguments: Sequence[str] = ()) -> Clu
     return env.cluster(size, binary=planted(env), arguments=arguments)
 
 
+def start_with_tls(env: Environment, *arguments: str) -> Cluster:
+    authority = Authority(env.folder)
+    return start(env, arguments=["--tls=allow", "--tls-ca", authority.path,
+                                 "--tls-cert", authority.sign("node"), *arguments])
+
+
 def is_refusal(reply: Any) -> bool:
     return isinstance(reply, resp.Error) and b"quarantined" in reply
 
@@ -423,18 +429,14 @@ def a_read_crashes_only_one_server(env: Environment) -> None:
 
 @case(timeout=60)
 def a_read_crashes_only_one_server_if_members_use_tls(env: Environment) -> None:
-    authority = Authority(env.folder)
-    options = ["--tls=allow", "--tls-ca", authority.path, "--tls-cert", authority.sign("node")]
-    crash_once(start(env, arguments=options), ("HGET", "key", "execute:check"))
+    crash_once(start_with_tls(env), ("HGET", "key", "execute:check"))
 
 
 @case(timeout=60)
 def a_warning_about_a_slow_read_harms_neither_the_server_nor_its_links(env: Environment) -> None:
     """The watchdog's signal interrupts the read inside the allocator, which TLS needs too."""
     use_release(env)
-    authority = Authority(env.folder)
-    options = ["--tls=allow", "--tls-ca", authority.path, "--tls-cert", authority.sign("node")]
-    cluster = start(env, arguments=[*options, "--watchdog", "12s"])
+    cluster = start_with_tls(env, "--watchdog", "12s")
     server = cluster.followers()[0]
     for number in range(3):
         expect_equal(attempt(server, ("HLEN", f"execute:churn {number}"), timeout=15), [0])
@@ -445,9 +447,7 @@ def a_warning_about_a_slow_read_harms_neither_the_server_nor_its_links(env: Envi
 
 @case(timeout=60)
 def an_endless_read_is_refused_elsewhere_while_it_runs(env: Environment) -> None:
-    authority = Authority(env.folder)
-    options = ["--tls=allow", "--tls-ca", authority.path, "--tls-cert", authority.sign("node")]
-    cluster = start(env, arguments=[*options, "--watchdog", "30s"])
+    cluster = start_with_tls(env, "--watchdog", "30s")
     first, second = cluster.followers()
     request = ("HGET", "key", "execute:loop")
     until = first.cpu_seconds() + 2  # The warning comes after 1.25 s, and the crash after 5 s.
