@@ -51,7 +51,7 @@ static void add(struct kvapp_node *node, uint64_t id, const char *address)
     struct snapshot_send *transfer = &node->peers->snapshot_sends[slot];
     *transfer = (struct snapshot_send){.state = SNAPSHOT_SEND_IDLE};
     outbound_init(outbound, node, id, address, PEER_MESSAGES);
-    /* A connected peer sends no further Hello, and its last one may have gone to an old slot. */
+    /* The peer sends one Hello per connection, and the slot that recorded it may be gone. */
     const struct inbound *inbound = inbound_of(node->peers, id, PEER_MESSAGES);
     if (inbound != NULL) {
         note_facts(outbound, inbound);

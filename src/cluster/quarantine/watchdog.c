@@ -43,7 +43,8 @@ struct evidence watchdog_paused_evidence(const struct kvapp_node *node)
     return evidence_of(&state_machine_pauser(&node->machine)->subject, &node->machine);
 }
 
-/* Runs on another thread, beside the read. A read touches neither the members nor their links. */
+/* Runs on a helper thread, concurrently with the read. It needs no lock, because a read uses
+ * neither the membership nor the peer connections. */
 static void send_warning(struct io_errand *errand)
 {
     const struct quarantine *quarantine = CONTAINER_OF(errand, struct quarantine, watchdog.warning);

@@ -33,7 +33,8 @@ struct watchdog {
 void watchdog_start(struct kvapp_node *node);
 void watchdog_stop(struct watchdog *watchdog);
 
-/* Call it if `is_alarmed` whenever the call pauses or ends, before anything else uses the links. */
+/* Waits until the helper thread has sent the warning. If `is_alarmed`, call this whenever the state
+ * machine pauses or returns, before the main thread uses the peer connections again. */
 void watchdog_await_warning(const struct kvapp_node *node);
 
 /* Call it if `is_alarmed` when the call ends, and again in each turn until it returns true. Until

@@ -1,5 +1,5 @@
 /*
- * A thread that does for a signal handler what the handler must not do itself (io/crash.h).
+ * A helper thread that runs code which is not async-signal-safe for a signal handler (io/crash.h).
  */
 #include "io/crash.h"
 
@@ -25,7 +25,7 @@ static void *run_errands(void *context)
         while (sem_wait(&runner->wake) != 0) {
         }
         if (!runner->is_running) {
-            return NULL; /* io_errand_done */
+            return NULL; /* io_errand_done has asked the thread to exit. */
         }
         errand->run(errand);
         runner->is_running = false;
