@@ -1,7 +1,9 @@
 """Machines run what the cluster assigns, delete only what it has removed, and follow its CAs."""
 
+import os
 import re
 import shutil
+import signal
 import socket
 import ssl
 import struct
@@ -347,6 +349,30 @@ def a_machine_that_lost_its_state_files_starts_without_the_cluster(env: Environm
     machines.expect_all("first")
 
 
+@case(timeout=120)
+def a_witness_whose_saved_state_names_only_replaced_servers_finds_the_leader(
+        env: Environment) -> None:
+    machines = Machines(env, 2)
+    machines.run(*machines.init_words(*map(machines.host, (1, 2)), "--witness", machines.host(3)))
+    *_, witness = (machines.boot(machines.machine(number)) for number in (1, 2, 3))
+    machines.write_all("first")
+    machines.await_reports(3)
+    state = Path(f"{machines.file(3)}.state")
+    stale = state.read_bytes()
+    for old, new in (1, 4), (2, 5):
+        machines.servers[old].kill()
+        machines.run("client", "member", "replace", str(old), machines.host(new))
+        machines.boot(machines.machine(new))
+        machines.await_voters(None, list(range(old + 1, new + 1)))
+    witness.kill()
+    state.write_bytes(stale)
+    machines.boot(witness)
+    machines.await_voters(None, [3, 4, 5])
+    said = machines.run("cert", "--renew", "--names", "db.example")
+    renewed, _, silent = said.partition("have not replied")
+    expect(machines.host(3) in renewed and machines.host(3) not in silent, said)
+
+
 # ---- certificates ----
 
 def rotate_authority(machines: Machines) -> None:
@@ -367,6 +393,16 @@ def rotate_authority(machines: Machines) -> None:
     machines.run("cert", "--drop-old-ca")
 
 
+def run_from_own_file(machines: Machines, number: int) -> Path:
+    """Restarts a machine, so that it does not see a new key in the administrator's copy."""
+    machine = machines.servers[number]
+    machine.terminate(WAIT_S)
+    own = Path(shutil.copy(machines.file(number), machines.directory / "own.conf"))
+    machine.arguments = ["--config", str(own), "--data-dir", str(machines.data(number))]
+    machines.boot(machine)
+    return own
+
+
 @case(timeout=200)
 def a_machine_that_was_down_during_a_rotation_of_the_ca_catches_up(env: Environment) -> None:
     machines = without_shards(env, 3)
@@ -379,6 +415,23 @@ def a_machine_that_was_down_during_a_rotation_of_the_ca_catches_up(env: Environm
     machines.servers[1].kill()
     machines.write_all("later")
     expect_equal(machines.files(), files)
+
+
+@case(timeout=200)
+def a_running_machine_takes_an_installed_certificate_from_a_new_ca(env: Environment) -> None:
+    """Its agent misses the rotation, and cannot catch up with a revoked key."""
+    machines = without_shards(env, 3)
+    machines.await_reports(3)
+    own = run_from_own_file(machines, 3)
+    agent = machines.servers[3].children()["kvapp-agent"]
+    os.kill(agent, signal.SIGSTOP)
+    rotate_authority(machines)
+    machines.run("client", "revoke", "server", machines.host(3))
+    machines.await_voters(None, [1, 2])
+    os.kill(agent, signal.SIGCONT)
+    done = env.run("cert", "--install", str(own), stdin=machines.file(3).read_bytes())
+    expect_equal(done.returncode, 0, done)
+    machines.await_voters(None, [1, 2, 3])
 
 
 def blocks_of(path: Path) -> list[str]:
@@ -457,11 +510,7 @@ def a_recorded_key_gets_only_its_assignment_and_other_keys_get_nothing(env: Envi
 @case(timeout=120)
 def a_revocation_cuts_off_exactly_one_machine(env: Environment) -> None:
     machines = with_shards(env, 3)
-    third = machines.servers[3]
-    third.terminate(WAIT_S)
-    own = Path(shutil.copy(machines.file(3), machines.directory / "own.conf"))
-    third.arguments = ["--config", str(own), "--data-dir", str(machines.data(3))]
-    machines.boot(third)  # It must not see the new key in the administrator's copy.
+    own = run_from_own_file(machines, 3)
     for shard in range(2):
         machines.await_voters(shard, [1, 2, 3])
     machines.run("client", "revoke", "server", machines.host(3))

@@ -5,6 +5,9 @@
  *
  * An agent needs a server certificate for its machine's host. If that has expired, or its CA was
  * dropped while the machine was away, the recorded key is enough to fetch the new certificate.
+ *
+ * A witness has no description, so it only names the members. Its agent may know no other server,
+ * if those in its saved state have all been replaced.
  */
 #include "cluster/peers/peers.h"
 
@@ -182,8 +185,10 @@ static void respond(struct kvapp_node *node, const struct map *map, struct excha
     struct send_buffer *out = &exchange->inbound->out;
     exchange->response.shard = own_shard_option(node);
     exchange->response.cluster_id = node->cluster_id;
-    /* Below that level, the response names no member, so the agent stays at this server. */
-    if (node->level.used >= LEVEL_MACHINES) {
+    if (node->config.is_witness) {
+        describe_members(node, exchange);
+    } else if (node->level.used >= LEVEL_MACHINES) {
+        /* Below that level, the response names no member, so the agent stays at this server. */
         describe_members(node, exchange);
         describe_shards(node, map, exchange);
         describe_trust(node, exchange);
@@ -203,8 +208,8 @@ bool assignment_reply(struct inbound *inbound, struct slice payload)
 {
     struct kvapp_node *node = inbound->node;
     struct exchange exchange = {.inbound = inbound};
-    if (node->shared.state != NODE_SERVING || node->config.is_witness ||
-        node->shared.has_dropped_state || !io_tls_is_on(inbound->stream) ||
+    if (node->shared.state != NODE_SERVING || node->shared.has_dropped_state ||
+        !io_tls_is_on(inbound->stream) ||
         assignment_request_decode(payload, &exchange.request) != 0) {
         return false;
     }

@@ -130,7 +130,7 @@ static void watch_file(struct agent *agent)
     }
     config_file_free(machine->file);
     machine->file = file;
-    machine_take_blocks(machine);
+    machine_take_installed(machine);
     describe_options(agent);
 }
 
@@ -236,7 +236,7 @@ static void choose_server(struct agent *agent, unsigned shard, char ret_address[
     struct shard_poll *poll = &agent->shards[shard];
     const char *addresses[2 + MEMBERS_MAX];
     size_t count = 0;
-    if (machine_runs(machine, shard) && !own->is_witness) {
+    if (machine_runs(machine, shard)) {
         addresses[count++] = own->address;
     }
     for (size_t i = 0; i < machine->contacts[shard].count; i++) {
@@ -244,9 +244,6 @@ static void choose_server(struct agent *agent, unsigned shard, char ret_address[
     }
     if (machine_has_seeds(machine) && config_file_setting(file, shard, OPTION_JOIN)->line != 0) {
         addresses[count++] = config_file_text(file, shard, OPTION_JOIN);
-    }
-    if (machine_runs(machine, shard) && own->is_witness) {
-        addresses[count++] = own->address; /* `kvapp recover` makes it a data member. */
     }
     const char *address = poll->turn < count ? addresses[poll->turn] : NULL;
     const char *seeds = config_file_text(file, shard, OPTION_CLUSTER);

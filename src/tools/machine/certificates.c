@@ -30,11 +30,17 @@ const char *machine_key_path(const struct machine *machine)
     return machine->is_in_data ? machine->file->path : NULL;
 }
 
+/* Returns the digest of `ret_blocks`, or 0 if the file has none. */
+static uint64_t copy_blocks(const struct machine *machine, struct buf *ret_blocks)
+{
+    config_copy_blocks(buf_slice(&machine->file->text), ret_blocks);
+    return ret_blocks->size == 0 ? 0 : hash_bytes(ret_blocks->data, ret_blocks->size);
+}
+
 void machine_take_blocks(struct machine *machine)
 {
     struct buf blocks = {0};
-    config_copy_blocks(buf_slice(&machine->file->text), &blocks);
-    const uint64_t digest = blocks.size == 0 ? 0 : hash_bytes(blocks.data, blocks.size);
+    const uint64_t digest = copy_blocks(machine, &blocks);
     if (digest != machine->blocks_digest) {
         machine->certificate_version += machine->blocks_digest != 0; /* The leader records it. */
         machine->blocks_digest = digest;
@@ -82,6 +88,20 @@ static struct slice settle_authorities(struct machine *machine)
     }
     machine->settles_ns = now_ns + settling_ns;
     return buf_slice(&machine->settled_authorities);
+}
+
+void machine_take_installed(struct machine *machine)
+{
+    struct buf blocks = {0};
+    if (copy_blocks(machine, &blocks) != machine->blocks_digest) {
+        const struct slice loaded = settle_authorities(machine);
+        machine_take_blocks(machine);
+        if (machine_has_embedded_certificate(machine) &&
+            !is_signed(buf_slice(&machine->certificate), loaded)) {
+            restart_members(machine);
+        }
+    }
+    buf_done(&blocks);
 }
 
 /* After a restore from an older backup, the cluster's CAs may not fit the machine's certificate.

@@ -149,6 +149,9 @@ const char *machine_key_path(const struct machine *machine);
 /* Takes the certificates in `file` if they have changed, as after `kvapp cert --install`. */
 void machine_take_blocks(struct machine *machine);
 
+/* The same while the servers run. It restarts them if they do not know the certificate's CA. */
+void machine_take_installed(struct machine *machine);
+
 void machine_take_certificates(struct machine *machine, const struct assignment_response *response);
 
 /* Writes the file at `bundle_path`, unless it is up to date. Returns false with a message. */
