@@ -150,7 +150,9 @@ size_t features_list_redis_hooks(const struct redis_hooks *ret_sets[FEATURES_MAX
 
 bool route_forwards(const struct client_connection *connection)
 {
-    return connection->front->shards->has_direct_port && !connection->is_direct;
+    const struct shards *shards = connection->front->shards;
+    return !connection->is_direct &&
+           (shards->has_direct_port || (connection->wants_all_shards && shards->is_sharded));
 }
 
 void route_expect_split(struct shards *shards)

@@ -51,7 +51,6 @@ static void open_state(struct client_connection *connection)
         redis->database = connection->console.database;
         redis->may_span_slots = true; /* It renames keys, and deletes many in one transaction. */
         connection->is_direct = true;
-        connection->is_direct = true;
         buf_print(&redis->name, "console");
     }
     redis->active_us = io_now_us(front->io);

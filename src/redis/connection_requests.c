@@ -519,7 +519,8 @@ size_t redis_fill_batch(struct client_connection *connection, struct slice bytes
             (err == RESP_LARGE_ARGUMENT && !pipeline_batch_is_empty(&redis->batch))) {
             break;
         }
-        if (err == RESP_LARGE_ARGUMENT && connection->front->shards->has_direct_port &&
+        if (err == RESP_LARGE_ARGUMENT &&
+            (connection->front->shards->has_direct_port || route_forwards(connection)) &&
             connection->front->redis->relaying->needs_whole(connection, &request)) {
             redis->decoder.keeps_large = true;
             if (large_room_waits(connection, rest)) {

@@ -132,8 +132,9 @@ struct client_connection {
     bool is_at_etcd_port;
     bool is_at_direct_port;
     bool is_direct; /* It addresses only this shard, as at the direct port: see route_forwards. */
-    bool is_guest;  /* Its client is connected to another server: shards/proxy/README.md. */
-    bool is_remote; /* The client's address is not a loopback address. */
+    bool wants_all_shards; /* also if the cluster has no direct port: the shell and the console */
+    bool is_guest;         /* Its client is connected to another server: shards/proxy/README.md. */
+    bool is_remote;        /* The client's address is not a loopback address. */
     bool is_tunnel; /* It has come to the HTTP port through the client port: console/tunnel.c. */
     struct console_request console;
     bool renews_leases;   /* It has sent an etcd keepalive, so a busy node does not pause it. */
