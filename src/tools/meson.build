@@ -18,7 +18,6 @@ links_sources = files(
     'connection/link.c',
     'connection/redis_link.c',
     'connection/redis_result.c',
-    'connection/request_owner.c',
     'connection/shard_discovery.c',
     'connection/transaction.c',
 )

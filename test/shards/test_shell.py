@@ -135,8 +135,7 @@ def commands_for_one_shard_ask_for_it(env: Environment) -> None:
     for one in (client, Client(env, shards.text)):
         for line in ("member remove 1", "member add 2=127.0.0.1:1", "leader transfer", "failover",
                      "config set log-level warn --node-id 1", "quarantine void 5", "watch",
-                     "keys *", "randomkey", "cancel 1 1", "outcome 1 1", "function dump",
-                     "eval return 0"):
+                     "cancel 1 1", "outcome 1 1", "function dump"):
             one.refuses(*line.split(), because="--shard")
     client.refuses("--shard", "3", "member", "remove", "1", because="there is no shard 3")
     client.run("config", "set", "changes-stream", "__shard__:changes")
@@ -163,7 +162,7 @@ def redis_commands_go_to_the_owner_of_their_keys(env: Environment) -> None:
         lines += lines.replace(f"incr {key}", f"eval \"return redis.call('incr',KEYS[1])\" 1 {key}")
         client.run(stdin=lines)
         expect_equal(shards.ask(number, "GET", key), b"3")
-    client.refuses("eval", "return 1", "2", keys[0], keys[1], because="different shards")
+    client.refuses("eval", "return 1", "2", keys[0], keys[1], because="same hash tag")
     for line in (f"set {keys[1]} 9", f"eval return 1 {keys[1]}", "flushall"):
         out = client.run(stdin=f"multi\nset {keys[0]} 9\n{line}\nexec\n", status=2)[0]
         expect("shard" in out and "applied" in out, "no reason", out)
@@ -199,6 +198,26 @@ def commands_without_keys_cover_all_shards(env: Environment) -> None:
     client.run("--keyspace", "2", "flushall")
     expect_equal([shards.ask(number, "DBSIZE") for number in range(3)], [0] * 3)
     client.run("--keyspace", "2", "get", "other", status=1)
+
+
+@case(timeout=60)
+def a_server_divides_redis_commands_among_the_shards(env: Environment) -> None:
+    shards, client = start(env)
+    keys = [shards.key_of(number) for number in range(3)]
+    client.run("acl", "setuser", "scripts", "on", "nopass", "~*", "+eval")
+    for offset in "0", "3000":  # also without a direct port
+        client.run("config", "set", "direct-port-offset", offset)
+        for key in keys:
+            client.run("put", key, key)
+        expect_equal(client.out("mget", *keys).split(), keys)
+        expect_equal(sorted(client.out("keys", "*").split()), sorted(keys))
+        done = env.run("client", *client.options, "--user", "scripts", "eval", "return 7", "0",
+                       environment={"KVAPP_PASSWORD": "any"})
+        expect_equal(done.stdout, b"7\n", done)
+        expect_equal(client.out("unlink", *keys[:2]), "2\n")
+        expect_equal(client.out("randomkey"), keys[2] + "\n")
+    out = client.run(stdin=f"multi\nget {keys[0]}\nkeys *\nexec\n", status=2)[0]
+    expect("--shard" in out, "a transaction lists the keys of one shard", out)
 
 
 @case(timeout=60)

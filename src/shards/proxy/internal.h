@@ -41,6 +41,7 @@ struct proxy {
     struct list running_relays;
     uint64_t unblock_ms;   /* while the server stops: when to unblock its clients again */
     size_t mirrored_count; /* of the shards, when mirrors_step has last looked */
+    bool had_direct_port;  /* at that time */
 
     size_t hosted_link_count; /* links that other servers have opened for tunnels */
     struct hash_table guests; /* by the id of their tunnel */

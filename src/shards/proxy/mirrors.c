@@ -177,7 +177,11 @@ void mirrors_step(struct proxy *proxy)
 {
     const struct shards *shards = &proxy->server->shared;
     const struct list *all = &front_of(proxy->server->host.node)->clients->connections;
-    const size_t count = shards->has_direct_port ? shards->directory->count : 0;
+    const size_t count = shards->directory->count;
+    if (shards->has_direct_port && !proxy->had_direct_port) {
+        proxy->mirrored_count = 0; /* The client port has begun to forward. */
+    }
+    proxy->had_direct_port = shards->has_direct_port;
     for (; proxy->mirrored_count < count; proxy->mirrored_count++) {
         LIST_EACH (struct client_connection, connection, all, link) {
             if (connection->protocol == &redis_protocol && connection_is_open(connection)) {

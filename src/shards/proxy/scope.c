@@ -103,7 +103,7 @@ bool scope_refuses(unsigned scope, const struct resp_writer *writer)
                            "same hash tag, or see `kvapp client shard pins`");
     } else if (scope == SCOPE_LOCAL_KEY) {
         resp_error(writer, "ERR each shard has its own keys that begin with " LOCAL_KEY_PREFIX
-                           ": connect to the shard's direct port");
+                           ": connect to the shard's direct port, or use --shard in kvapp client");
     }
     return scope == SCOPE_CROSS_SLOT || scope == SCOPE_LOCAL_KEY;
 }

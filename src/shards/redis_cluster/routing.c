@@ -243,7 +243,28 @@ static void cmd_spanslots(const struct handler_call *call)
     resp_status(call->writer, "OK");
 }
 
+static void cmd_allshards(const struct handler_call *call)
+{
+    if (view_level(call->front->node) < LEVEL_TUNNELS) {
+        resp_error(call->writer, "ERR this needs `kvapp client upgrade finish`");
+    } else if (call->connection->is_direct) {
+        resp_error(call->writer,
+                   "ERR this connection is limited to one shard: use the client port");
+    } else {
+        call->connection->wants_all_shards = true;
+        resp_status(call->writer, "OK");
+    }
+}
+
 static const struct command_row rows[] = {
+    {.name = "kv.allshards",
+     .arity = 1,
+     .flags = ROW_NOSCRIPT | ROW_NO_MULTI | ROW_ANY_TIME | ROW_FAST | ROW_NO_AUTH,
+     .group = "connection",
+     .since = "0.9",
+     .complexity = "O(1)",
+     .summary = "Serves the keys of all shards on this connection, even without a direct port",
+     .redis = HANDLER(.execute = cmd_allshards)},
     {.name = "kv.spanslots",
      .arity = 1,
      .flags = ROW_NOSCRIPT | ROW_NO_MULTI | ROW_ANY_TIME | ROW_FAST,

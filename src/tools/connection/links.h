@@ -47,7 +47,11 @@ enum redis_target {
     REDIS_TO_FIRST,  /* the first server that the client was given, and never another one */
 };
 
-/* Executes any command, at the shard that owns its keys. The link must not be bound to a member. */
+/* Returns a link whose server serves the keys of all shards: `link` itself if the cluster has none,
+ * or if its client is for one shard. The result is valid until the next call of this function. */
+struct redis_link *redis_link_for_keys(struct redis_link *link);
+
+/* Executes any command. The link must not be bound to a member. */
 int redis_link_call_at(struct redis_link *link, enum redis_target target, uint8_t database,
                        const struct slice *words, size_t count, struct kvapp_reply *ret_reply);
 

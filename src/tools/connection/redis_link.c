@@ -5,7 +5,6 @@
 #include "tools/connection/link.h"
 #include "tools/connection/links.h"
 #include "tools/connection/redis_result.h"
-#include "tools/connection/request_owner.h"
 #include "tools/connection/resp_channel.h"
 #include "tools/connection/shard_discovery.h"
 #include "tools/connection/transaction.h"
@@ -20,15 +19,15 @@ struct redis_link {
     uint8_t database;              /* that the connection has selected */
     struct buf result;
     bool has_no_shards;
-    bool is_for_one_shard;                 /* Its server must not answer for other shards. */
-    struct redis_link *shards[SHARDS_MAX]; /* NULL until first use */
+    enum { SHARDS_OF_PORT, ONE_SHARD, ALL_SHARDS } wanted; /* whose keys its server is to serve */
+    struct redis_link *forwarder; /* for keys, if the cluster has shards; NULL until first use */
 };
 
 struct redis_link *redis_link_new(struct kvapp_client *client, const char *member, uint32_t wait_ms)
 {
     struct redis_link *redis = memory_new(1, sizeof *redis);
     redis->channel = link_channel(client);
-    redis->is_for_one_shard = client->addressed != 0;
+    redis->wanted = client->addressed != 0 ? ONE_SHARD : SHARDS_OF_PORT;
     if (member != NULL) {
         (void)address_add_port(member, client->port_offset, redis->server);
     }
@@ -49,9 +48,7 @@ static void free_one(struct redis_link *redis)
 
 void redis_link_free(struct redis_link *redis)
 {
-    for (size_t i = 0; redis != NULL && i < SHARDS_MAX; i++) {
-        free_one(redis->shards[i]);
-    }
+    free_one(redis == NULL ? NULL : redis->forwarder);
     free_one(redis);
 }
 
@@ -152,6 +149,18 @@ static int prepare(struct redis_link *redis, const struct slice *words, size_t c
     return status != 0 ? status : check_result(redis);
 }
 
+static int ask_for_all_shards(struct redis_link *redis)
+{
+    const struct slice all = slice_of_string("KV.ALLSHARDS");
+    const int status = exchange(redis, &all, 1);
+    if (status != 0 || check_result(redis) == 0) {
+        return status;
+    }
+    client_explain(link_client(&redis->channel),
+                   "until `kvapp client upgrade finish`, this command needs --shard");
+    return KV_ERR_WRONG_SHARD;
+}
+
 static int greet(struct channel *channel)
 {
     struct redis_link *redis = CONTAINER_OF(channel, struct redis_link, channel);
@@ -163,9 +172,11 @@ static int greet(struct channel *channel)
     redis->database = 0;
     const bool has_login = has_user || access->password[0] != '\0';
     int status = prepare(redis, words, has_login ? 5 : 2);
-    if (status == 0 && redis->is_for_one_shard) {
+    if (status == 0 && redis->wanted == ONE_SHARD) {
         const struct slice span = slice_of_string("KV.SPANSLOTS");
         status = exchange(redis, &span, 1); /* A user may lack the permission for it. */
+    } else if (status == 0 && redis->wanted == ALL_SHARDS) {
+        status = ask_for_all_shards(redis);
     }
     if (status == KV_ERR_LOGIN) {
         return link_fail_login(channel);
@@ -225,64 +236,32 @@ int redis_link_call(struct redis_link *redis, uint8_t database, const struct sli
     return finish(redis, status != 0 ? status : execute(redis, false, words, count), ret_reply);
 }
 
-/* ---- choosing the shard ---- */
+/* ---- choosing the server ---- */
 
-/* The owners in a cluster of one shard. They show whether a request depends on its shard at all. */
-static const struct shard_directory single_shard;
-
-/* Returns the owners of the slots, or NULL if the client's own servers get all requests. */
-static const struct shard_directory *find_owners(struct redis_link *redis)
+/* Any shard that has a leader will do, because its servers forward requests to the others. */
+struct redis_link *redis_link_for_keys(struct redis_link *redis)
 {
     struct kvapp_client *client = link_client(&redis->channel);
     if (client->addressed != 0 || redis->has_no_shards) {
-        return NULL;
+        return redis;
     }
-    if (!shard_directory_is_confirmed(client)) {
-        redis->has_no_shards = shard_discover(client).presence == SHARDS_NONE;
+    client_process_received(client);
+    if (redis->forwarder != NULL && channel_is_up(&redis->forwarder->channel)) {
+        return redis->forwarder;
     }
-    return shard_known_directory(client);
+    const struct shard_discovery found = shard_discover(client);
+    redis->has_no_shards = found.presence == SHARDS_NONE;
+    if (shard_known_directory(client) == NULL) {
+        return redis;
+    }
+    if (found.presence == SHARDS_PRESENT) {
+        (void)kvapp_shard_client(client, found.responder, &client);
+    }
+    free_one(redis->forwarder);
+    redis->forwarder = redis_link_new(client, NULL, 0);
+    redis->forwarder->wanted = ALL_SHARDS;
+    return redis->forwarder;
 }
-
-/* Replaces *redis by its link to the owner, as request_owner.h returns it. */
-static int choose_shard(struct redis_link **redis, int owner)
-{
-    struct kvapp_client *client = link_client(&(*redis)->channel);
-    if (owner == SHARD_EACH || owner == SHARD_SEVERAL) {
-        client_explain(
-            client, "%s",
-            owner == SHARD_EACH
-                ? "the request would see only one of the shards: choose one with --shard, "
-                  "or declare the script's keys"
-                : "the keys belong to different shards: give them the same hash tag, as "
-                  "in {user1}:name and {user1}:mail");
-        return KV_ERR_WRONG_SHARD;
-    }
-    struct redis_link **of_shard = &(*redis)->shards[owner];
-    const int status = kvapp_shard_client(client, (uint32_t)owner, &client);
-    if (status == 0) {
-        *of_shard = *of_shard != NULL ? *of_shard : redis_link_new(client, NULL, 0);
-        *redis = *of_shard;
-        (*redis)->is_for_one_shard = false; /* Requests that span slots must still fail. */
-    }
-    return status;
-}
-
-/* Returns the owners after a request to the shard `asked` has got MOVED, or else NULL. A split may
- * have moved the key since the link has learned them. */
-static const struct shard_directory *find_new_owners(struct redis_link *redis, int asked,
-                                                     int status)
-{
-    struct kvapp_client *client = link_client(&redis->channel);
-    if (status != KV_ERR_INVALID || asked < 0 || client->addressed != 0 ||
-        strncmp(kvapp_client_error(client), "MOVED ", strlen("MOVED ")) != 0 ||
-        shard_discover(client).presence != SHARDS_PRESENT) {
-        return NULL;
-    }
-    redis->has_no_shards = false;
-    return shard_known_directory(client);
-}
-
-/* ---- choosing the server ---- */
 
 /*
  * Directs the client to a server that says that it is the leader. Following MOVED or READONLY would
@@ -313,7 +292,9 @@ static int open_target(struct redis_link *redis, enum redis_target target, uint8
     char server[ADDRESS_SIZE_MAX] = "";
     CHECK(redis->server[0] == '\0');
     const int status = target == REDIS_TO_LEADER ? find_leader(client) : 0;
-    if (status == 0 && target != REDIS_TO_ANY) {
+    if (status != 0) {
+        channel_close(&redis->channel); /* Another shard may be able to forward. */
+    } else if (target != REDIS_TO_ANY) {
         const struct endpoint *endpoint =
             target == REDIS_TO_LEADER ? client_leader_endpoint(client) : &client->endpoints[0];
         memcpy(server, endpoint->connection.address, sizeof server);
@@ -324,30 +305,13 @@ static int open_target(struct redis_link *redis, enum redis_target target, uint8
     return status != 0 ? status : open_database(redis, server, database);
 }
 
-static int call_owner(struct redis_link *redis, const struct shard_directory *owners,
-                      enum redis_target target, struct queued_command command,
-                      struct kvapp_reply *ret_reply)
-{
-    int status = owners == NULL ? 0 : choose_shard(&redis, request_owner(command, owners));
-    status = status != 0 ? status : open_target(redis, target, command.database);
-    if (status == 0) {
-        status = execute(redis, target == REDIS_TO_LEADER, command.words, command.count);
-    }
-    return finish(redis, status, ret_reply);
-}
-
 int redis_link_call_at(struct redis_link *redis, enum redis_target target, uint8_t database,
                        const struct slice *words, size_t count, struct kvapp_reply *ret_reply)
 {
-    const struct queued_command command = {database, words, count};
-    const struct shard_directory *owners =
-        request_owner(command, &single_shard) == SHARD_ANY ? NULL : find_owners(redis);
-    const int asked = request_owner(command, owners == NULL ? &single_shard : owners);
-    const int status = call_owner(redis, owners, target, command, ret_reply);
-    owners = find_new_owners(redis, asked, status);
-    return owners == NULL || request_owner(command, owners) == asked
-               ? status
-               : call_owner(redis, owners, target, command, ret_reply);
+    const int status = open_target(redis, target, database);
+    return finish(redis,
+                  status != 0 ? status : execute(redis, target == REDIS_TO_LEADER, words, count),
+                  ret_reply);
 }
 
 /* ---- transactions ---- */
@@ -409,13 +373,12 @@ static int send_queue(struct redis_link *redis, const struct transaction *transa
     return status;
 }
 
-static int transact_at_owner(struct redis_link *redis, const struct shard_directory *owners,
-                             const struct transaction *transaction, struct kvapp_reply *ret_reply)
+int redis_link_transact(struct redis_link *redis, const struct transaction *transaction,
+                        struct kvapp_reply *ret_reply)
 {
     const struct slice exec = slice_of_string("EXEC");
     uint8_t database = transaction->database;
-    int status = owners == NULL ? 0 : choose_shard(&redis, transaction_owner(transaction, owners));
-    status = status != 0 ? status : open_target(redis, REDIS_TO_LEADER, database);
+    int status = open_target(redis, REDIS_TO_LEADER, database);
     status = status != 0 ? status : send_fences(redis, transaction);
     status = status != 0 ? status : try_databases(redis, transaction);
     status = status != 0 ? status : send_queue(redis, transaction, &database);
@@ -432,17 +395,4 @@ static int transact_at_owner(struct redis_link *redis, const struct shard_direct
         channel_close(&redis->channel); /* This discards the transaction and its fences. */
     }
     return finish(redis, status, ret_reply);
-}
-
-int redis_link_transact(struct redis_link *redis, const struct transaction *transaction,
-                        struct kvapp_reply *ret_reply)
-{
-    const struct shard_directory *owners =
-        transaction_owner(transaction, &single_shard) == SHARD_ANY ? NULL : find_owners(redis);
-    const int asked = transaction_owner(transaction, owners == NULL ? &single_shard : owners);
-    const int status = transact_at_owner(redis, owners, transaction, ret_reply);
-    owners = find_new_owners(redis, asked, status);
-    return owners == NULL || transaction_owner(transaction, owners) == asked
-               ? status
-               : transact_at_owner(redis, owners, transaction, ret_reply);
 }

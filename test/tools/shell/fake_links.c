@@ -47,6 +47,11 @@ int redis_link_call(struct redis_link *link, uint8_t database, const struct slic
     return fail(ret_reply);
 }
 
+struct redis_link *redis_link_for_keys(struct redis_link *link)
+{
+    return link;
+}
+
 int redis_link_call_at(struct redis_link *link, enum redis_target target, uint8_t database,
                        const struct slice *words, size_t count, struct kvapp_reply *ret_reply)
 {

@@ -31,7 +31,8 @@ static int call_natively(struct cli *cli, const struct slice *words, size_t coun
 }
 
 /* Whether kvapp_call has refused a command, without effect, that a Redis connection can execute. */
-static bool needs_link(const struct command_row *row, size_t count, int status)
+static bool needs_link(const struct cli *cli, const struct command_row *row, size_t count,
+                       int status)
 {
     switch (status) {
     case KV_ERR_COMMAND_UNKNOWN: /* such as GETSET, whose reply a session does not keep */
@@ -42,9 +43,22 @@ static bool needs_link(const struct command_row *row, size_t count, int status)
         return true;
     case KV_ERR_REPLY_TOO_LARGE:
         return (row->flags & ROW_WRITES) == 0;
+    case KV_ERR_WRONG_SHARD: /* such as KEYS and MGET, which a server divides among the shards */
+        return !scope_is_chosen(cli);
     default:
         return false;
     }
+}
+
+/* Whether the command is about keys or shard channels, rather than about its server. */
+static bool uses_keys(const struct cli_call *call)
+{
+    const struct slice first = call->count > 0 ? call->arguments[0] : slice_of(NULL, 0);
+    if (call->command->target == REDIS_TO_FIRST) {
+        return slice_is_word(first, "usage") || slice_is_word(first, "object");
+    }
+    return call->command->keys != KEYS_NONE || strcmp(call->command->name, "spublish") == 0 ||
+           slice_is_word(first, "shardnumsub");
 }
 
 /* Prefers kvapp_call, which applies a write exactly once, even through a failover. */
@@ -62,10 +76,11 @@ static int call_any(struct cli *cli, const struct cli_call *call, struct kvapp_r
     /* The server compiles a library before it logs it, and only does so for Redis connections. */
     const bool has_call = row != NULL && (row->flags & ROW_HAS_LIBRARY) == 0;
     int status = has_call ? call_natively(cli, words, count, ret_reply) : 0;
-    if (!has_call || needs_link(row, count, status)) {
+    if (!has_call || needs_link(cli, row, count, status)) {
         const uint8_t database = command->keys == KEYS_NONE ? 0 : (uint8_t)cli->keyspace;
-        status = redis_link_call_at(keyspace_redis_link(cli), command->target, database, words,
-                                    count, ret_reply);
+        struct redis_link *link = keyspace_redis_link(cli);
+        status = redis_link_call_at(uses_keys(call) ? redis_link_for_keys(link) : link,
+                                    command->target, database, words, count, ret_reply);
     }
     free(words);
     return status;

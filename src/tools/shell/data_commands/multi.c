@@ -206,7 +206,8 @@ static enum exit_status execute(struct cli *cli, bool *ret_is_applied)
     const struct transaction *transaction = &cli->multi.transaction;
     struct kvapp_reply reply;
     if (transaction_execute(transaction, cli->client, &reply) == KV_ERR_COMMAND_UNKNOWN) {
-        (void)redis_link_transact(keyspace_redis_link(cli), transaction, &reply);
+        (void)redis_link_transact(redis_link_for_keys(keyspace_redis_link(cli)), transaction,
+                                  &reply);
     }
     *ret_is_applied = reply.status == 0 || reply.status == KV_ERR_RESULT_GONE;
     switch (reply.status) {

@@ -12,6 +12,7 @@
 
 enum scope {
     SCOPE_DEFAULT, /* the owner of its keys, or else the first shard in --cluster */
+    SCOPE_MERGED,  /* all shards, through a server that merges their replies */
     SCOPE_ANY,     /* any shard that serves, since all give the same result */
     SCOPE_FIRST,   /* shard 0 */
     SCOPE_EACH,    /* all shards, one after the other */
@@ -57,13 +58,6 @@ static enum scope of_session(const struct cli *cli, const struct cli_call *call)
                : SCOPE_CHOSEN;
 }
 
-/* The client's own scan merges all shards, but a cursor of Redis's SCAN belongs to one. */
-static enum scope of_scan(const struct cli *cli, const struct cli_call *call)
-{
-    (void)cli;
-    return call->command->group == NULL ? SCOPE_DEFAULT : SCOPE_CHOSEN;
-}
-
 /* The first row that matches applies. */
 static const struct row {
     const char *name;
@@ -107,9 +101,9 @@ static const struct row {
     {"delete-range", .scope = SCOPE_EACH, .is_of_database = true, .changes = CHANGES_CLUSTER},
     {"flushall", .scope = SCOPE_EACH, .changes = CHANGES_CLUSTER},
     {"swapdb", .scope = SCOPE_FIRST},
-    {"keys", .scope = SCOPE_CHOSEN, .is_of_database = true},
-    {"scan", .choose = of_scan, .is_of_database = true},
-    {"randomkey", .scope = SCOPE_CHOSEN, .is_of_database = true},
+    {"keys", .scope = SCOPE_MERGED, .is_of_database = true},
+    {"scan", .scope = SCOPE_MERGED, .is_of_database = true},
+    {"randomkey", .scope = SCOPE_MERGED, .is_of_database = true},
     {"function", "dump", .scope = SCOPE_CHOSEN},
     {"function", "kill", .scope = SCOPE_CHOSEN},
     {"function", "list", .scope = SCOPE_EACH},
@@ -282,8 +276,9 @@ enum exit_status scope_admit_queued(struct cli *cli, const struct cli_call *call
     const enum scope scope = scope_of(cli, call);
     char what[64];
     (void)snprintf(what, sizeof what, "%s in a transaction", call->command->name);
-    const bool needs_shard = (scope == SCOPE_EACH || scope == SCOPE_CHOSEN) &&
-                             (lists_shards(cli) || is_sharded(discover_for(cli, call)));
+    const bool needs_shard =
+        (scope == SCOPE_MERGED || scope == SCOPE_EACH || scope == SCOPE_CHOSEN) &&
+        (lists_shards(cli) || is_sharded(discover_for(cli, call)));
     return needs_shard ? ask_for_shard(cli, what) : EXIT_DONE;
 }
 

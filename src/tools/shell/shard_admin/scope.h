@@ -1,6 +1,6 @@
 /*
  * What the commands of `kvapp client` mean in a sharded cluster. Requests for keys need nothing
- * here, because the client library and the links send them to their owners. For the other commands,
+ * here, because the client library or a server sends them to their owners. For the other commands,
  * one table says where they run. With --shard, every command runs on that shard only.
  */
 #ifndef TOOLS_SHELL_SHARD_ADMIN_SCOPE_H
