@@ -54,23 +54,24 @@ bool io_guard_start(struct io_guard *guard);
 void io_guard_stop(struct io_guard *guard);
 
 /* Work that a signal handler hands to a thread, because it is not async-signal-safe. */
-struct io_errand {
-    void (*run)(struct io_errand *errand);
+struct io_deferred_work {
+    void (*run)(struct io_deferred_work *work);
     void *backend;
 };
 
-/* Returns 0, or a negative errno. Without its thread, an errand never runs. */
-int io_errand_init(struct io_errand *errand, void (*run)(struct io_errand *errand));
-void io_errand_done(struct io_errand *errand);
+/* Returns 0, or a negative errno. Without its thread, the work never runs. */
+int io_deferred_work_init(struct io_deferred_work *work,
+                          void (*run)(struct io_deferred_work *work));
+void io_deferred_work_done(struct io_deferred_work *work);
 
-/* Both are async-signal-safe. A handler must limit its wait, since the errand may need a lock that
- * the interrupted code holds. Until the errand has ended, leave its data alone. */
-void io_errand_start(const struct io_errand *errand);
-void io_errand_wait(const struct io_errand *errand, uint32_t wait_ms);
+/* Both are async-signal-safe. A handler must limit its wait, since the work may need a lock that
+ * the interrupted code holds. Until the work has ended, leave its data alone. */
+void io_deferred_work_start(const struct io_deferred_work *work);
+void io_deferred_work_wait(const struct io_deferred_work *work, uint32_t wait_ms);
 
 /* For a process that may be about to die: writes a few bytes to a stream immediately, without
  * waiting. If an earlier send is incomplete, the receiver gets a corrupt stream, and closes it.
- * TLS allocates memory, so a handler that returns to the program must use an errand. */
+ * TLS allocates memory, so a handler that returns to the program must defer the call. */
 void io_send_before_crash(struct io *io, struct io_stream *stream, struct slice bytes);
 
 /* Returns the resident memory of this process; 0 if unknown. Async-signal-safe. */

@@ -37,7 +37,7 @@ io_sources = files(
     'uring_stream.c',
     'uring_wait.c',
     'worker.c',
-    'crash/errand.c',
+    'crash/deferred_work.c',
     'crash/guard.c',
     'crash/mapping.c',
     'threads/call_queue.c',

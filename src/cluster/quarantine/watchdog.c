@@ -45,9 +45,9 @@ struct evidence watchdog_paused_evidence(const struct kvapp_node *node)
 
 /* Runs on a helper thread, concurrently with the read. It needs no lock, because a read uses
  * neither the membership nor the peer connections. */
-static void send_warning(struct io_errand *errand)
+static void send_warning(struct io_deferred_work *work)
 {
-    const struct quarantine *quarantine = CONTAINER_OF(errand, struct quarantine, watchdog.warning);
+    const struct quarantine *quarantine = CONTAINER_OF(work, struct quarantine, watchdog.warning);
     const struct kvapp_node *node = quarantine->node;
     struct suspects suspects = {0};
     evidence_add_to(&quarantine->watchdog.alarm, &suspects, io_wall_ms(node->io) + WARNING_MS);
@@ -56,7 +56,7 @@ static void send_warning(struct io_errand *errand)
 
 void watchdog_await_warning(const struct kvapp_node *node)
 {
-    io_errand_wait(&node->quarantine->watchdog.warning, UINT32_MAX);
+    io_deferred_work_wait(&node->quarantine->watchdog.warning, UINT32_MAX);
 }
 
 /* ---- in signal handlers ---- */
@@ -110,8 +110,8 @@ static void raise_alarm(struct kvapp_node *node)
     watchdog->is_alarmed = true;
     watchdog->alarm = present_evidence(node);
     if (state_machine_is_query(&node->machine)) {
-        io_errand_start(&watchdog->warning);
-        io_errand_wait(&watchdog->warning, ALARM_WAIT_MS);
+        io_deferred_work_start(&watchdog->warning);
+        io_deferred_work_wait(&watchdog->warning, ALARM_WAIT_MS);
     } else {
         io_mapping_seal(&node->quarantine->mapping, ALARM_WAIT_MS);
     }
@@ -199,7 +199,7 @@ void watchdog_start(struct kvapp_node *node)
     const struct kvapp_node_options *options = &node->options;
     watchdog->is_strict = options->watchdog_ms < least(DEFAULT_MS, options->command_time_limit_ms);
     watchdog->is_started = true;
-    if (io_errand_init(&watchdog->warning, send_warning) != 0) {
+    if (io_deferred_work_init(&watchdog->warning, send_warning) != 0) {
         TRACE(&node->trace, TRACE_WARN,
               "the watchdog cannot start its thread, so the other servers hear of a harmful read "
               "only after it has crashed this one: raise the limit on processes (ulimit -u)");
@@ -215,7 +215,7 @@ void watchdog_stop(struct watchdog *watchdog)
 {
     if (watchdog->is_started) {
         io_guard_stop(&watchdog->guard);
-        io_errand_done(&watchdog->warning);
+        io_deferred_work_done(&watchdog->warning);
         watchdog->is_started = false;
     }
 }

@@ -27,7 +27,7 @@ struct watchdog {
     uint64_t resident_before;  /* memory of the process at the first tick of the present call */
     volatile bool is_alarmed;  /* The state machine's present call may kill the process. */
     struct evidence alarm;
-    struct io_errand warning; /* tells the other members of an alarm about a read */
+    struct io_deferred_work warning; /* tells the other members of an alarm about a read */
 };
 
 void watchdog_start(struct kvapp_node *node);

@@ -17,56 +17,55 @@ struct runner {
     atomic_bool is_running;
 };
 
-static void *run_errands(void *context)
+static void *run_thread(void *context)
 {
-    struct io_errand *errand = context;
-    struct runner *runner = errand->backend;
+    struct io_deferred_work *work = context;
+    struct runner *runner = work->backend;
     for (;;) {
         while (sem_wait(&runner->wake) != 0) {
         }
         if (!runner->is_running) {
-            return NULL; /* io_errand_done has asked the thread to exit. */
+            return NULL; /* io_deferred_work_done has asked the thread to exit. */
         }
-        errand->run(errand);
+        work->run(work);
         runner->is_running = false;
     }
 }
 
-static void runner_free(struct io_errand *errand)
+static void runner_free(struct io_deferred_work *work)
 {
-    struct runner *runner = errand->backend;
+    struct runner *runner = work->backend;
     (void)sem_destroy(&runner->wake);
     free(runner);
-    errand->backend = NULL;
+    work->backend = NULL;
 }
 
-int io_errand_init(struct io_errand *errand, void (*run)(struct io_errand *errand))
+int io_deferred_work_init(struct io_deferred_work *work, void (*run)(struct io_deferred_work *work))
 {
     struct runner *runner = memory_new(1, sizeof *runner);
-    *errand = (struct io_errand){.run = run, .backend = runner};
+    *work = (struct io_deferred_work){.run = run, .backend = runner};
     (void)sem_init(&runner->wake, 0, 0);
-    const int err =
-        background_thread_start(&runner->thread, THREAD_STACK_SMALL, run_errands, errand);
+    const int err = background_thread_start(&runner->thread, THREAD_STACK_SMALL, run_thread, work);
     if (err != 0) {
-        runner_free(errand);
+        runner_free(work);
     }
     return err;
 }
 
-void io_errand_done(struct io_errand *errand)
+void io_deferred_work_done(struct io_deferred_work *work)
 {
-    struct runner *runner = errand->backend;
+    struct runner *runner = work->backend;
     if (runner != NULL) {
-        io_errand_wait(errand, UINT32_MAX);
+        io_deferred_work_wait(work, UINT32_MAX);
         (void)sem_post(&runner->wake);
         (void)pthread_join(runner->thread.id, NULL);
-        runner_free(errand);
+        runner_free(work);
     }
 }
 
-void io_errand_start(const struct io_errand *errand)
+void io_deferred_work_start(const struct io_deferred_work *work)
 {
-    struct runner *runner = errand->backend;
+    struct runner *runner = work->backend;
     if (runner != NULL) {
         runner->is_running = true;
         (void)sem_post(&runner->wake);
@@ -74,9 +73,9 @@ void io_errand_start(const struct io_errand *errand)
 }
 
 /* Polls, because a signal handler cannot wait for a semaphore. */
-void io_errand_wait(const struct io_errand *errand, uint32_t wait_ms)
+void io_deferred_work_wait(const struct io_deferred_work *work, uint32_t wait_ms)
 {
-    const struct runner *runner = errand->backend;
+    const struct runner *runner = work->backend;
     for (uint32_t ms = 0; runner != NULL && ms < wait_ms && runner->is_running; ms++) {
         (void)poll(NULL, 0, 1);
     }
