@@ -149,9 +149,12 @@ static bool condition_holds(const struct decoder *decoder, const char *condition
         return reader->left > 0;
     }
     char name[NAME_SIZE];
-    int mask = 0;
-    assert_int_equal(sscanf(condition, "%31[a-z_] & %i", name, &mask), 2);
-    return (recall(&decoder->numbers, name) & (unsigned)mask) != 0;
+    int operand = 0;
+    if (sscanf(condition, "%31[a-z_] is %i", name, &operand) == 2) {
+        return recall(&decoder->numbers, name) == (unsigned)operand;
+    }
+    assert_int_equal(sscanf(condition, "%31[a-z_] & %i", name, &operand), 2);
+    return (recall(&decoder->numbers, name) & (unsigned)operand) != 0;
 }
 
 static void decode_field(struct decoder *decoder, const char *name, char *type,

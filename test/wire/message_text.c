@@ -564,8 +564,9 @@ static void memory_text(const struct peer_memory *memory, struct buf *out)
     if (memory->system_free != 0) {
         NUMBER(memory, system_free);
     }
-    if (memory->is_compacting) {
+    if (memory->is_compacting || memory->is_rebuilding) {
         NUMBER(memory, is_compacting);
+        NUMBER(memory, is_rebuilding);
     }
 }
 

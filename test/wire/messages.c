@@ -541,6 +541,8 @@ static void any_standing(struct prng *prng, struct message *message)
         message->memory.system_free = message->memory.state_max % 2 * message->memory.size;
         message->memory.is_compacting =
             message->memory.system_free != 0 && message->memory.available % 2 == 1;
+        message->memory.is_rebuilding =
+            message->memory.system_free != 0 && message->memory.available % 3 == 1;
     }
 }
 

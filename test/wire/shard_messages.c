@@ -295,14 +295,19 @@ static void tunnel_text(const struct tunnel_message *message, struct buf *out)
     NUMBER(message, tunnel);
     NUMBER(message, kind);
     NUMBER(message, grant);
-    BYTES(message, user);
-    BYTES(message, address);
-    NUMBER(&message->round, id);
-    NUMBER(&message->round, context);
-    NUMBER(&message->round, waited_ms);
-    NUMBER(&message->round, is_resumed);
-    NUMBER(&message->round, after_index);
-    NUMBER(&message->round, reply_count);
+    if (message->kind == TUNNEL_OPEN) {
+        BYTES(message, user);
+        BYTES(message, address);
+    } else if (message->kind == TUNNEL_ROUND) {
+        NUMBER(&message->round, id);
+        NUMBER(&message->round, context);
+        NUMBER(&message->round, waited_ms);
+        NUMBER(&message->round, is_resumed);
+    }
+    if (message->round.is_resumed) {
+        NUMBER(&message->round, after_index);
+        NUMBER(&message->round, reply_count);
+    }
     BYTES(message, bytes);
 }
 
@@ -397,8 +402,10 @@ void shard_message_text(const struct message *message, struct buf *out)
         NUMBER(&message->shard_hello, shard);
         NUMBER(&message->shard_hello, identity);
         BYTES(&message->shard_hello, refusal);
-        NUMBER(&message->shard_hello, process);
-        NUMBER(&message->shard_hello, link);
+        if (message->shard_hello.process != 0) {
+            NUMBER(&message->shard_hello, process);
+            NUMBER(&message->shard_hello, link);
+        }
         break;
     case MESSAGE_SHARD_STATUS:
         status_text(&message->shard_status, out);
