@@ -235,7 +235,7 @@ static void put_findings(const struct handler_call *call, const char *reason,
     }
 }
 
-/* docs/reference/check-slots.md describes the reply. */
+/* docs/reference/pins.md describes the reply. */
 static void cmd_slotcheck(const struct handler_call *call)
 {
     struct front *front = call->front;

@@ -1,7 +1,7 @@
 /*
  * The command `shard check`: what would fail with shards, as all servers have counted it.
  *
- * Merges the replies to KV.SLOTCHECK, which docs/reference/check-slots.md describes.
+ * Merges the replies to KV.SLOTCHECK, which docs/reference/pins.md describes.
  */
 #include "tools/shell/shard_admin/commands_shard.h"
 
