@@ -59,6 +59,18 @@ def a_split_is_refused_until_each_finding_is_accepted(env: Environment) -> None:
     try_split(shards, 0)
 
 
+@case()
+def a_split_that_can_move_no_key_is_refused(env: Environment) -> None:
+    shards = Shards(env, 0).start()
+    shards.succeed("config", "set", "check-slots", "count")
+    shards.succeed("shard", "pins", "pin", "")
+    split = "shard", "split", "0", "127.0.0.2", "--dry-run"
+    done = shards.run(*split)
+    expect(done.returncode == 1 and b"would stay empty" in done.stderr, done)
+    shards.succeed("shard", "pins", "spread", "cache:")
+    shards.succeed(*split)
+
+
 @case(timeout=60)
 def a_member_that_does_not_reply_may_have_findings(env: Environment) -> None:
     shards = Shards(env, 0, size=3).start()
@@ -86,6 +98,9 @@ def a_redis_replica_prevents_a_split_also_beside_a_standby(env: Environment) -> 
     forget_followers(shards)
     connect_briefly()
     expect("Redis replica" in try_split(shards, 1), "a disconnected replica, beside a standby")
+    shards.succeed("config", "set", "check-slots", "count")
+    shards.ask(0, "MOVE", "a", 1)
+    expect("--accept" in try_split(shards, 1), "the advice to reset hides a finding")
 
 
 @case(timeout=90)

@@ -500,11 +500,13 @@ enum exit_status shard_check_admit_split(struct cli *cli, struct kvapp_client *p
     } else if (report.mode[0] == '\0') {
         exit_status = output_refuse(&cli->output, "no member has replied to KV.SLOTCHECK: %s",
                                     missing_field(&report, 0, "error"));
-    } else if (json_array_size(report.obstacles) > 0) {
-        exit_status = output_refuse(&cli->output, "%s",
-                                    json_string_value(json_array_get(report.obstacles, 0)));
     } else if (!has_shards) {
         exit_status = refuse_findings(cli, &report, accepted);
+    }
+    /* The findings come first, because the remedy of an obstacle may be to reset them. */
+    if (exit_status == EXIT_DONE && json_array_size(report.obstacles) > 0) {
+        exit_status = output_refuse(&cli->output, "%s",
+                                    json_string_value(json_array_get(report.obstacles, 0)));
     }
     report_done(&report);
     return exit_status;

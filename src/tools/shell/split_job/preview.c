@@ -286,6 +286,15 @@ enum exit_status split_preview(struct split_job *job)
                             "steps, or add --force",
                             program);
     }
+    const struct pin_rules *rules = &estimate.pins.pins.rules;
+    if (pin_rules_pin(rules, slice_of_string("")) &&
+        pin_rules_are_uniform(rules, slice_of_string(""))) {
+        return split_refuse(
+            job,
+            "the rules pin every key to shard 0, so the new shard would stay empty. "
+            "Exempt a prefix with '%sshard pins spread PREFIX', or add --force",
+            program);
+    }
     for (size_t i = 0; i < job->row.member_count && exit_status == EXIT_DONE; i++) {
         exit_status = check_room(job, job->row.members[i].address, estimate.needs);
     }
