@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 0968088220bc5f3cdc046fabeb6ac9d8f68a68f76bf836e7b994df3c3d28115a
+# Checksum of the chart: e435e23ba123cd366662a93c6f8fc48f0b9a5a89a930aa971edb64e55e8ea658
 # To read the generated password: kubectl exec kvapp-0 -- kvapp config password
 ---
 # Source: kvapp/templates/servers.yaml
