@@ -70,9 +70,11 @@ int restore_revocations(const struct config_file *file, struct slice recorded, s
     if (warns && !has_list && !revoked.exists &&
         (has_tls(file) || recorded_parse(recorded).tls.size > 0)) {
         (void)fprintf(
-            stderr, "kvapp restore: certificates that were revoked after this backup may be valid "
-                    "again: once the cluster runs, run `kvapp client revoke reapply` on the "
-                    "administrator's machine\n");
+            stderr,
+            "kvapp restore: %scertificates that were revoked after this backup may be valid "
+            "again: once the cluster runs, run `kvapp client revoke reapply` on the "
+            "administrator's machine\n",
+            revoked.keys.size > 0 ? "other " : "");
     }
     revoked_file_done(&revoked);
     return exit_status;

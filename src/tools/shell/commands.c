@@ -442,7 +442,7 @@ static const struct cli_command own_commands[] = {
     },
     {
         .name = "member",
-        .arguments = "list|add|promote|remove|replace|move ...",
+        .arguments = "list|add|promote|remove|replace|move|convert ...",
         .help = "Show or change the members; --dry-run only shows what would happen",
         .details = "A new server gets the options of the running members. In a cluster of `kvapp "
                    "init`, add, replace and move write the server's file, and the new id and the "

@@ -269,7 +269,8 @@ bool source_follow(struct source *source)
                                               (!source->is_kvapp || source_copy_settings(source)));
     struct loss_watch *watch = is_ready && !has_final_users ? loss_watch_start(source) : NULL;
     if (has_final_users || watch != NULL) {
-        migrate_say("Following %s. The cluster serves reads, and refuses other writes.",
+        migrate_say("Following %s. The cluster refuses other writes, and serves reads once it has "
+                    "a whole copy.",
                     migration->url.shown);
         end = follow_links(source, may_replace);
     }
