@@ -73,7 +73,7 @@ FRONTS = tuple("src/%s/" % name for name in (
 
 # Variables of the whole process: a limit that all who embed the library share. And those of a
 # thread: who waits while its work pauses, or lacks memory, and whose trees take memory.
-# In the simulator, which server's allocations are counted.
+# In the simulator, which server's allocations are counted, and who gets the output of a migration.
 # A tool asks for its S3 credentials only once.
 SHARED_VARIABLES = ("src/io/resolver.c: static _Atomic uint64_t threads",
                     "src/tools/backup/s3/credentials.c: static struct key_cache cache = {}",
@@ -83,6 +83,8 @@ SHARED_VARIABLES = ("src/io/resolver.c: static _Atomic uint64_t threads",
                     "src/base/memory.c: static thread_local struct memory_observer "
                     "*observer_in_use",
                     "src/sim/memory/heap.c: static thread_local struct heap_ledger *ledger_in_use",
+                    "src/tools/migrate/migrate.c: static thread_local const struct trace "
+                    "*trace_in_use",
                     "src/store/tree/tree_memory.c: static thread_local uint64_t *counter_in_use",
                     "src/store/tree/tree_memory.c: static thread_local struct slabs *slabs_in_use",
                     "src/io/crash/guard.c: static thread_local struct io_guard *guard_in_use",

@@ -9,14 +9,27 @@
 
 #include <stdlib.h>
 
+static thread_local const struct trace *trace_in_use;
+
+void migrate_redirect(const struct trace *trace)
+{
+    trace_in_use = trace;
+}
+
 /* One write per line, because several threads may print. */
 static __attribute__((format(printf, 3, 0))) void print_line(FILE *out, const char *prefix,
                                                              const char *format, va_list arguments)
 {
     struct buf line = {0};
     buf_vprint(&line, format, arguments);
-    (void)fprintf(out, "%s%.*s\n", prefix, SHOWN(line));
-    (void)fflush(out);
+    if (trace_in_use != NULL) {
+        buf_put_u8(&line, 0);
+        trace_in_use->sink(trace_in_use->context, out == stderr ? TRACE_ERROR : TRACE_INFO,
+                           (const char *)line.data);
+    } else {
+        (void)fprintf(out, "%s%.*s\n", prefix, SHOWN(line));
+        (void)fflush(out);
+    }
     buf_done(&line);
 }
 

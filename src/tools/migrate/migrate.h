@@ -2,6 +2,7 @@
 #ifndef TOOLS_MIGRATE_MIGRATE_H
 #define TOOLS_MIGRATE_MIGRATE_H
 
+#include "base/trace.h"
 #include "tools/migrate/target.h"
 #include "tools/migrate/url.h"
 
@@ -63,6 +64,9 @@ bool migration_check_level(struct migration *migration);
 /* As target_start, with the migration's URL as the link's source. */
 bool migration_start_link(const struct migration *migration, struct target *target,
                           struct source_link *link, bool resets);
+
+/* Sends the lines of this thread to `trace` instead of printing them. NULL restores the default. */
+void migrate_redirect(const struct trace *trace);
 
 /* Prints a line of progress or a result to standard output. */
 void migrate_say(const char *format, ...) __attribute__((format(printf, 1, 2)));

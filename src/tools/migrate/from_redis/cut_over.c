@@ -78,7 +78,7 @@ static void source_disconnect_subscribers(struct source *source)
 enum { POLL_MS = 5, COPY_POLL_MS = 50 };
 
 /* A follower that has just started or reconnected may still be in a full sync. */
-static bool await_complete_copy(struct source *source)
+bool source_await_complete_copy(struct source *source)
 {
     struct io *io = source->migration->io;
     const uint64_t until_us = io_clock_us(io) + source->shards[0].channel.timeout_ms * 1000ULL;
@@ -122,7 +122,7 @@ static bool check_links(struct source *source)
                             "done, or `kvapp migrate %s` was never started",
                             source->migration->url.shown);
     }
-    if (!source_check_slots(source) || !await_complete_copy(source)) {
+    if (!source_check_slots(source) || !source_await_complete_copy(source)) {
         return false;
     }
     for (size_t i = 0; i < source->count; i++) {
@@ -175,12 +175,17 @@ static bool drain(void *context)
            source_require_still_whole(source);
 }
 
+/* A shard may have begun a new copy since it was drained. */
+bool source_prove_cluster(struct source *source)
+{
+    return migration_check_unsplit(source->migration) && source_load_links(source) &&
+           source_await_complete_copy(source);
+}
+
 static bool prove(void *context)
 {
     struct source *source = context;
-    /* A shard may have begun a new copy since it was drained. */
-    bool is_done = source_check_slots(source) && migration_check_unsplit(source->migration) &&
-                   source_load_links(source) && await_complete_copy(source);
+    bool is_done = source_check_slots(source) && source_prove_cluster(source);
     for (size_t i = 0; i < source->count && is_done; i++) {
         is_done = fence_prove(&source->shards[i]);
     }

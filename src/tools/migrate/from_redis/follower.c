@@ -128,7 +128,9 @@ static void find_offsets(struct follower *follower)
             memcpy(applier->changed, lane->committed, sizeof applier->changed);
         }
         follower->offsets[lane->target->shard] = offset;
-        applier->skipped |= offset > follower->position.offset ? SHARD_BIT(lane->target->shard) : 0;
+        if (offset > follower->position.offset) {
+            applier->skipped |= SHARD_BIT(lane->target->shard);
+        }
     }
 }
 
@@ -331,10 +333,6 @@ enum link_end follower_run(struct follower *follower, struct migration *migratio
     memcpy(follower->address, shard->address, sizeof follower->address);
     follower->base.steps = &steps;
     follower->base.name = follower->address;
-    follower->base.is_secondary = follower_number(follower) > 0;
-    follower->base.nothing_copied = POSITION_NOTHING_COPIED;
-    follower->migration = migration;
-    follower_continue_at(follower, position_parse(follower->shard->link.position));
     follower->is_quiet = options_number(migration->options, OPTION_QUIET) != 0;
     follower->reported_us = io_clock_us(migration->io);
     follower->feed = (struct feed){
@@ -342,7 +340,7 @@ enum link_end follower_run(struct follower *follower, struct migration *migratio
                                                                         : SOURCE_TIMEOUT_MS),
         .psync = options_string(migration->options, OPTION_PSYNC_COMMAND),
         .checks_source = follower->source->is_kvapp ? check_server : NULL,
-        .received = follower->position,
+        .received = position_parse(shard->link.position),
     };
     follower->feed.channel.on_wait = on_wait;
     follower->dumps = source_channel(migration, SOURCE_TIMEOUT_MS);
@@ -351,22 +349,37 @@ enum link_end follower_run(struct follower *follower, struct migration *migratio
         (void)migrate_fail("%s", error);
         return LINK_FAILED;
     }
+    follower_init(follower, migration, stops);
+    feed_init(&follower->feed);
+    (void)follow_run(&follower->base);
+    follower_done(follower);
+    feed_done(&follower->feed);
+    channel_close(&follower->dumps);
+    return follower->base.applier.end;
+}
+
+void follower_init(struct follower *follower, struct migration *migration, const atomic_bool *stops)
+{
+    const struct shard *shard = follower->shard;
+    follower->base.is_secondary = follower_number(follower) > 0;
+    follower->base.nothing_copied = POSITION_NOTHING_COPIED;
+    follower->migration = migration;
+    follower_continue_at(follower, position_parse(shard->link.position));
     for (size_t i = 0; i < migration->layout.count; i++) {
         (void)target_connect(migration_target(migration, i)); /* The applier keeps trying. */
     }
-    feed_init(&follower->feed);
     applier_init_shards(&follower->base.applier, migration, &shard->link, shard->parts);
     find_offsets(follower);
     follower_compare_slots(follower);
     follower->base.applier.stops = stops;
     follower->writer = loss_writer_of(migration, &follower->base.applier);
-    (void)follow_run(&follower->base);
+}
+
+void follower_done(struct follower *follower)
+{
     applier_done(&follower->base.applier);
-    feed_done(&follower->feed);
-    channel_close(&follower->dumps);
     dirty_keys_done(&follower->keys);
     losses_done(&follower->writer.losses);
     buf_done(&follower->input.bytes);
     buf_done(&follower->words);
-    return follower->base.applier.end;
 }

@@ -76,6 +76,11 @@ static inline unsigned follower_number(const struct follower *follower)
 enum link_end follower_run(struct follower *follower, struct migration *migration,
                            const atomic_bool *stops);
 
+/* The parts of follower_run that concern only the cluster. The simulator brings its own source. */
+void follower_init(struct follower *follower, struct migration *migration,
+                   const atomic_bool *stops);
+void follower_done(struct follower *follower);
+
 /* Handles replies, acknowledges and reports progress. Returns false if the link has ended. */
 bool follower_poll(struct follower *follower);
 
@@ -124,6 +129,10 @@ bool follower_finds_split(const struct follower *follower, struct slice text, un
 
 /* Creates the link of a new shard of the source, and ends this one. Returns false. */
 bool follower_branch(struct follower *follower, unsigned child, const char *position);
+
+/* Gives a link to each shard of the source's directory that was split from this one and lacks it.
+ * Returns true if there is none. Otherwise, this link ends. */
+bool follower_branch_for_copy(struct follower *follower, const struct shard_directory *directory);
 
 /* Checks that a kvapp server belongs to the link's shard. Before a full sync, which lacks the keys
  * that splits have moved, also gives those shards their links. */

@@ -158,7 +158,7 @@ bool follower_branch(struct follower *follower, unsigned child, const char *posi
 }
 
 /* The parent gives up its position first. If it resumed, it would still write the moved keys. */
-static bool branch_for_copy(struct follower *follower, const struct shard_directory *directory)
+bool follower_branch_for_copy(struct follower *follower, const struct shard_directory *directory)
 {
     struct applier *applier = &follower->base.applier;
     const char *position = position_parse(applier->committed).id[0] != '\0'
@@ -187,7 +187,8 @@ bool follower_check_server(struct follower *follower, struct channel *server, bo
     if (is_right && number != follower_number(follower)) {
         is_right = channel_fail(server, "it belongs to shard %u", number);
     }
-    is_right = is_right && (!copies || directory == NULL || branch_for_copy(follower, directory));
+    is_right =
+        is_right && (!copies || directory == NULL || follower_branch_for_copy(follower, directory));
     if (is_right && copies && directory != NULL && directory->count == follower->source->count &&
         layout_is_outdated(&follower->source->layout, directory)) { /* The sweep needs the pins. */
         is_right = applier_end(&follower->base.applier, LINK_NEW_LAYOUT);

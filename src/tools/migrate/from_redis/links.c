@@ -117,8 +117,7 @@ static bool start_part(struct source *source, struct shard *shard, struct target
     return is_started;
 }
 
-/* Returns the shard that has failed, or NULL. */
-static struct target *start_links(struct source *source)
+struct target *source_start_links(struct source *source)
 {
     struct migration *migration = source->migration;
     const bool is_new = !source->has_started && (migration->replaces || source->link_count == 0);
@@ -215,7 +214,7 @@ static enum link_end restart(struct source *source)
             is_explained = true;
             continue;
         }
-        const struct target *failed = start_links(source);
+        const struct target *failed = source_start_links(source);
         if (failed == NULL) {
             migrate_say("Following %zu shard%s of the source into %zu of the cluster.",
                         source->count, source->count == 1 ? "" : "s", migration->layout.count);
@@ -252,7 +251,7 @@ bool source_follow(struct source *source)
     if (!may_start(source)) {
         return false;
     }
-    const struct target *failed = start_links(source);
+    const struct target *failed = source_start_links(source);
     if (failed != NULL) {
         return migrate_fail_at(failed);
     }

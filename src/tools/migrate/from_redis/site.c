@@ -80,13 +80,8 @@ static bool find_last_revision(struct source *source, uint64_t *ret_revision)
     return true;
 }
 
-/* Tells each shard that removing the links promotes a site, and above which revision. */
-static bool record_revision(struct source *source)
+bool site_record_revision(struct source *source, uint64_t revision)
 {
-    uint64_t revision;
-    if (!find_last_revision(source, &revision)) {
-        return false;
-    }
     for (size_t i = 0; i < source->migration->layout.count; i++) {
         struct target *target = migration_target(source->migration, i);
         for (size_t j = 0; j < source->count; j++) {
@@ -99,6 +94,12 @@ static bool record_revision(struct source *source)
         }
     }
     return true;
+}
+
+static bool record_revision(struct source *source)
+{
+    uint64_t revision;
+    return find_last_revision(source, &revision) && site_record_revision(source, revision);
 }
 
 /* ---- following ---- */

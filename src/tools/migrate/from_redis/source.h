@@ -109,6 +109,16 @@ static inline bool source_is_reliable_replica(const struct source *source)
 /* Reloads the shards' links from the cluster. */
 bool source_load_links(struct source *source);
 
+/* Creates or takes over the links in all of the cluster's shards. Returns NULL, or the shard that
+ * has failed, whose error the caller prints. */
+struct target *source_start_links(struct source *source);
+
+/* Waits until every shard of the cluster has a whole copy of every primary. */
+bool source_await_complete_copy(struct source *source);
+
+/* The last check of a cut-over: the cluster has not been split, and its copies are still whole. */
+bool source_prove_cluster(struct source *source);
+
 /* Whether the target has no functions, indexes or Redis keys, except for its change stream. */
 bool source_target_is_empty(struct target *target, bool *ret_is_empty);
 
@@ -328,6 +338,9 @@ enum link_end followers_run(struct source *source, bool may_replace, bool is_cle
 
 /* Whether the source uses its etcd keyspace, given the text of INFO etcd. */
 bool site_uses_etcd(struct slice info);
+
+/* Tells each shard that removing the links promotes a site, and above which revision. */
+bool site_record_revision(struct source *source, uint64_t revision);
 
 /* Starts following in background threads. The etcd keyspace is followed once the source uses it. */
 bool site_follow(struct source *source, struct site_follower **ret_follower);
