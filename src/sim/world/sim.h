@@ -205,6 +205,15 @@ void sim_host_signal(struct sim_host *host, int number);
  */
 void sim_host_drive_itself(struct sim_host *host);
 
+/*
+ * For blocking programs that run in a fiber. When io_run on this host must wait, it calls
+ * `on_wait`, which returns in the host's next turn, or after a crash. That turn must come by
+ * `until_us`, in the world's time. After a crash, io_run skips the time that it would wait, so that
+ * the program can run into its timeouts and free its memory.
+ */
+void sim_host_block_with(struct sim_host *host, void (*on_wait)(void *context, uint64_t until_us),
+                         void *context);
+
 /* Sets the virtual time of one turn (default: 2 to 20). Whatever arrives meanwhile waits for the
  * next turn. */
 void sim_host_turn_time(struct sim_host *host, uint32_t min_us, uint32_t max_us);

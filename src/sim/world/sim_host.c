@@ -205,6 +205,13 @@ void sim_host_drive_itself(struct sim_host *host)
     host->drives_itself = true;
 }
 
+void sim_host_block_with(struct sim_host *host, void (*on_wait)(void *context, uint64_t until_us),
+                         void *context)
+{
+    host->on_wait = on_wait;
+    host->wait_context = context;
+}
+
 /* Moves the world until something is ready for this io or one of its timers is due. */
 static void drive(struct sim_io *io, uint64_t until_us)
 {
@@ -225,11 +232,16 @@ static void drive(struct sim_io *io, uint64_t until_us)
 static int sim_run(struct io *base, uint64_t until_us)
 {
     struct sim_io *io = sim_io_of(base);
+    if (io->host != NULL && io->host->on_wait != NULL && until_us > clock_local_us(io->host)) {
+        io->host->on_wait(io->host->wait_context, clock_world_us(io->host, until_us));
+    }
     struct sim_host *host = io->host;
     if (host == NULL) {
         const struct heap_node *timer = heap_top(&base->timers);
         if (list_empty(&base->ready) && timer != NULL && timer->key > base->now_us) {
             base->now_us = timer->key;
+        } else if (list_empty(&base->ready) && until_us != UINT64_MAX) {
+            base->now_us = larger(base->now_us, until_us);
         }
         return 0;
     }
@@ -374,7 +386,7 @@ void sim_host_crash(struct sim_host *host, enum sim_crash crash)
     struct sim_io *io = host->io;
     struct sim_world *world = host->world;
     CHECK(io != NULL);
-    CHECK(!io->io.running);
+    CHECK(!io->io.running || host->on_wait != NULL);
     bool power = crash == SIM_CRASH_POWER;
     SIM_TRACE(world, host, power ? "loses power" : "is killed");
     sim_fault(world, host, power ? SIM_FAULT_POWER_LOSS : SIM_FAULT_KILL);

@@ -93,6 +93,8 @@ struct sim_host {
     char address[16];
     bool powered;
     bool drives_itself;
+    void (*on_wait)(void *context, uint64_t until_us); /* see sim_host_block_with; or NULL */
+    void *wait_context;
     struct sim_io *io; /* NULL: no process */
 
     /* the next turn */
