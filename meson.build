@@ -219,7 +219,7 @@ sim_world = declare_dependency(link_with: sim_world_lib, dependencies: io)
 sim = declare_dependency(
     link_with: [sim_lib, history_lib],
     link_args: '-Wl,--wrap=free', # sim/memory/heap.c
-    dependencies: [sim_world, config, client, server],
+    dependencies: [sim_world, tools],
 )
 subdir('src/tools/manual')
 

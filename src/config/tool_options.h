@@ -382,6 +382,10 @@ OPTION(ACCIDENTS, "accidents", OPTION_FLAG, NULL, OWNER_SIM,
     .help = "Wipe, hide, copy and return any subset of the disks at any time, also while the "
             "cluster is founded. --duration defaults to 20.")
 
+OPTION(MIGRATION, "migration", OPTION_FLAG, NULL, OWNER_SIM,
+    .help = "With --shards or --splits: instead of the usual clients, run `kvapp migrate` from a "
+            "source with shards, and cut over.")
+
 OPTION(PRESSURE, "pressure", OPTION_FLAG, NULL, OWNER_SIM,
     .help = "Make every run a test of memory limits: servers have little memory, and clients send "
             "large requests. By default, only a few seeds do that.")

@@ -220,7 +220,17 @@ const char *simulation_fault_word(enum simulation_fault fault);
     X(SPLIT_STRAGGLER, "a split whose new server lacked the last entries")                         \
     X(SPLIT_LOSS, "a split whose new server was destroyed")                                        \
     X(SPLIT_SCAN, "a scan that a split overtook")                                                  \
-    X(SPLIT_IN_FLIGHT, "a request that a split overtook")
+    X(SPLIT_IN_FLIGHT, "a request that a split overtook")                                          \
+    X(MIGRATE_SKIPPED, "kvapp migrate resumed at shards with different positions")                 \
+    X(MIGRATE_INHERITED, "kvapp migrate's links inherited by a split's child")                     \
+    X(MIGRATE_BRANCHED, "kvapp migrate followed a split in the source's stream")                   \
+    X(MIGRATE_BRANCHED_FOR_COPY, "kvapp migrate found a split of the source before a full sync")   \
+    X(MIGRATE_SWEPT, "kvapp migrate replaced one link's keys among those of others")               \
+    X(MIGRATE_FLUSHED, "kvapp migrate passed a flush on to only some shards")                      \
+    X(MIGRATE_READ_ONLY, "an application's write refused while kvapp migrate follows")             \
+    X(MIGRATE_ABANDONED, "kvapp migrate abandoned a cut-over")                                     \
+    X(MIGRATE_RESUMED, "kvapp migrate finished a cut-over that had opened only some shards")       \
+    X(MIGRATE_CUT_OVER, "kvapp migrate completed a cut-over")
 
 enum reached_branch {
 #define REACHED_ENUM(name, words) REACHED_##name,
@@ -254,6 +264,7 @@ struct simulation_options {
     bool has_pressure;    /* force a pressure run (redis/pressure/pressure.h) for any seed */
     bool has_witnesses;   /* some servers are witnesses (faults/roles.c) */
     bool has_accidents;   /* any disks are wiped or hidden (accidents.c) */
+    bool has_migration;   /* the shards follow a source (shards/migration) */
     uint64_t crash_point; /* add a power loss at this crash point; 0: none */
     /* Disables random requests and faults. The watcher triggers them instead. */
     bool calm;

@@ -90,6 +90,7 @@ def simulator_steps(seed: int) -> list[Step]:
         "_witnesses": "--witnesses",
         "_shards": "--shards %d" % (2 + seed % 3),
         "_splits": "--splits 2" + ("", " --witnesses", " --shards 2")[seed % 3],
+        "_migration": "--migration --splits " + ("2", "3 --witnesses", "2 --shards 2")[seed % 3],
         "_accidents": "--accidents" + ("", "", " --witnesses")[seed % 3],
     }
     return [Step("simulator" + suffix, " ".join(filter(None, ("sim", options, seeds))),

@@ -27,6 +27,7 @@ SHARD_BRANCH_SEEDS = "1..100"
 FIXED_ACCIDENT_SEEDS = "1..20"
 ACCIDENT_SEEDS = "1..300"
 SPLIT_BRANCH_SEEDS = "1..200"
+MIGRATION_BRANCH_SEEDS = "1..60"
 CRASHED = (("2", "2", "none"), ("5", "3", "power"))
 PROGRESS = re.compile(r"^\d+ seeds, .* commits\n", re.MULTILINE)  # printed once a minute
 FRESH_SECONDS = 5
@@ -59,6 +60,7 @@ def expect_fixed_seeds(binary: str) -> None:
     expect_well(binary, "--seeds", FIXED_WITNESS_SEEDS, "--witnesses")
     expect_well(binary, "--seeds", FIXED_SHARD_SEEDS, "--shards", "3")
     expect_well(binary, "--seeds", FIXED_SHARD_SEEDS, "--splits", "2")
+    expect_well(binary, "--seeds", FIXED_SHARD_SEEDS, "--splits", "2", "--migration")
     expect_well(binary, "--seeds", FIXED_ACCIDENT_SEEDS, "--accidents")
 
 
@@ -106,6 +108,7 @@ def more_seeds_are_the_same_run_on_every_build(env: Environment) -> None:
         expect_same_run(env, seed)
         expect_same_run(env, seed, "--shards", str(seed))
         expect_same_run(env, seed, "--splits", str(seed))
+        expect_same_run(env, seed, "--splits", str(seed), "--migration")
 
 
 @case(timeout=900, only="portable")
@@ -118,6 +121,9 @@ def every_rare_branch_is_reached(env: Environment) -> None:
     counts |= {words: count for words, count in shards.items() if "shard" in words}
     splits = reached(expect_well(release_of(env), "--seeds", SPLIT_BRANCH_SEEDS, "--splits", "2"))
     counts |= {words: count for words, count in splits.items() if "split" in words}
+    migrations = reached(expect_well(release_of(env), "--seeds", MIGRATION_BRANCH_SEEDS,
+                                     "--splits", "2", "--migration"))
+    counts |= {words: count for words, count in migrations.items() if "kvapp migrate" in words}
     accidents = reached(expect_well(release_of(env), "--seeds", ACCIDENT_SEEDS, "--accidents"))
     counts |= {words: count for words, count in accidents.items() if "accident" in words}
     missed = [words for words, count in counts.items() if count == 0 and "tiny limits" not in words]
@@ -184,7 +190,7 @@ def a_trace_shows_elections_commits_and_requests(env: Environment) -> None:
 def wrong_options_are_refused(env: Environment) -> None:
     for words in (("--seeds", "5"), ("--seeds", "9..3"), ("--nodes", "2"),
                   ("--nodes", "1", "--witnesses"), ("--shards", "5"),
-                  ("--shards", "2", "--splits", "3"),
+                  ("--shards", "2", "--splits", "3"), ("--migration",),
                   ("--shards", "2", "--nodes", "5"), ("--shards", "2", "--beyond"),
                   ("--faults", "rain"), ("--crash-points",), ("--seeds", "1..2", "--trace")):
         status, out, err = sim(env.binary, *words)

@@ -109,6 +109,7 @@ static const char *fill_plan(const struct options *options, struct sim_plan *pla
                     .beyond = options_number(options, OPTION_BEYOND) != 0,
                     .has_pressure = options_number(options, OPTION_PRESSURE) != 0,
                     .has_witnesses = options_number(options, OPTION_WITNESSES) != 0,
+                    .has_migration = options_number(options, OPTION_MIGRATION) != 0,
                     .crash_point = options_number(options, OPTION_CRASH_POINT)},
         .crash_points = options_number(options, OPTION_CRASH_POINTS) != 0,
         .last = UINT64_MAX / 2,
@@ -247,6 +248,8 @@ int sim_main(const struct options *options, sim_watch_fn *watch)
     if (wrong == NULL &&
         (options_given(options, OPTION_SHARDS) || options_given(options, OPTION_SPLITS))) {
         wrong = choose_shards(options, &plan);
+    } else if (wrong == NULL && plan.options.has_migration) {
+        wrong = "--migration needs --shards or --splits";
     }
     if (wrong == NULL && options_number(options, OPTION_ACCIDENTS) != 0) {
         wrong = choose_accidents(options, &plan);

@@ -131,6 +131,7 @@ void sim_print_failure(const struct simulation_options *options,
     }
     printf("%s", options->beyond ? " --beyond" : "");
     printf("%s", options->has_accidents ? " --accidents" : "");
+    printf("%s", options->has_migration ? " --migration" : "");
     printf("%s", options->has_pressure ? " --pressure" : "");
     printf("%s", options->has_witnesses ? " --witnesses" : "");
     if (options->crash_point != 0) {

@@ -106,6 +106,10 @@ void checks_after_turn(struct shard_node *server)
     const uint64_t other_digest = map_items_digest(map, USERS_DATABASE) +
                                   map_items_digest(map, SETTINGS_DATABASE) +
                                   map_items_digest(map, SHARDS_DATABASE);
+    const uint64_t links_digest = map_items_digest(map, MIGRATION_DATABASE);
+    const bool has_changed = other_digest != server->other_digest ||
+                             links_digest != server->links_digest ||
+                             map_items_digest(map, 0) != server->keys_digest;
     if (other_digest != server->other_digest) {
         server->other_digest = other_digest;
         take_records(server, map);
@@ -113,6 +117,10 @@ void checks_after_turn(struct shard_node *server)
     if (map_items_digest(map, 0) != server->keys_digest) {
         server->keys_digest = map_items_digest(map, 0);
         check_keys(server, map);
+    }
+    if (has_changed && server->group->run->migrator != NULL) {
+        server->links_digest = links_digest;
+        migrator_observe(server, map);
     }
 }
 

@@ -120,7 +120,8 @@ static void disturb_links(struct sharded *run, enum simulation_fault kind,
 
 /* ---- whole shards ---- */
 
-/* Only one shard is renewed at a time, since the users need a shard that keeps them. */
+/* Only one shard is renewed at a time, since the users need a shard that keeps them. A migration
+ * would have to start again with --replace. */
 static void renew_shard(struct sharded *run, bool keeps_addresses)
 {
     const unsigned shard = (unsigned)sharded_draw(run, 0, run->count - 1);
@@ -130,7 +131,8 @@ static void renew_shard(struct sharded *run, bool keeps_addresses)
         }
     }
     if (run->renewed != NO_SHARD || assembler_problem(run) != NULL || run->count == 1 ||
-        splitter_is_busy(run) || (!keeps_addresses && run->replaced != NULL)) {
+        splitter_is_busy(run) || run->migrator != NULL ||
+        (!keeps_addresses && run->replaced != NULL)) {
         return;
     }
     SIMULATION_TRACE(&run->simulation, "faults", "shard %u %s", shard,

@@ -95,14 +95,14 @@ static void place_write(struct sharded *run, size_t key_number, struct slice tok
 static void take_value(struct sharded *run, size_t key_number, struct slice value)
 {
     const struct key *key = key_at(run->keys, key_number);
-    if (value.size % TOKEN_SIZE != 0 ||
+    if (value.size % APPENDED_SIZE != 0 ||
         common_prefix_size(value, buf_slice(&key->value)) < least(value.size, key->value.size)) {
         simulation_fail(&run->simulation, "linearizability",
                         "%s has two values of which neither continues the other", key->name);
         return;
     }
     while (key->value.size < value.size) {
-        place_write(run, key_number, slice_of(value.data + key->value.size, TOKEN_SIZE));
+        place_write(run, key_number, slice_of(value.data + key->value.size, APPENDED_SIZE));
     }
 }
 
@@ -132,15 +132,15 @@ static bool take_reply(struct sharded *run, const struct key_request *request, s
     const struct operation_record *operation = operation_at(run->keys, request->number);
     struct key *key = key_at(run->keys, operation->key);
     SIMULATION_TRACE(&run->simulation, "clients", "operation %zu found %zu writes in %s",
-                     request->number, found_size / TOKEN_SIZE, key->name);
+                     request->number, found_size / APPENDED_SIZE, key->name);
     run->simulation.result->answered++;
     if (!key->is_abandoned && found_size < operation->size_min) {
         simulation_fail(&run->simulation, "linearizability",
                         "operation %zu found %zu writes in %s, but an earlier reply showed %zu",
-                        request->number, found_size / TOKEN_SIZE, key->name,
-                        operation->size_min / TOKEN_SIZE);
+                        request->number, found_size / APPENDED_SIZE, key->name,
+                        operation->size_min / APPENDED_SIZE);
     }
-    key->replied_size = larger(key->replied_size, found_size + TOKEN_SIZE * request->is_write);
+    key->replied_size = larger(key->replied_size, found_size + APPENDED_SIZE * request->is_write);
     if (key->shown_step == 0 && key->replied_size > 0) {
         key->shown_step = run->simulation.step;
     }
@@ -150,7 +150,7 @@ static bool take_reply(struct sharded *run, const struct key_request *request, s
 void keys_appended(struct sharded *run, const struct key_request *request, uint64_t size)
 {
     struct operation_record *write = operation_at(run->keys, request->number);
-    if (take_reply(run, request, minus(size, TOKEN_SIZE))) {
+    if (take_reply(run, request, minus(size, APPENDED_SIZE))) {
         write->replied_size = larger(size, 1);
     }
     if (run->owners[request->slot] != request->shard) {
@@ -319,7 +319,7 @@ struct key_request keys_begin(struct sharded *run, size_t writer, unsigned shard
 {
     struct keys *keys = run->keys;
     const struct key *first = key_at(keys, keys->present[shard]);
-    if (!is_second && first->replied_size >= WRITES_PER_KEY * TOKEN_SIZE) {
+    if (!is_second && first->replied_size >= WRITES_PER_KEY * APPENDED_SIZE) {
         add_keys(run, shard, first->is_abandoned);
     }
     const size_t number = keys->present[shard] + is_second;
@@ -333,7 +333,7 @@ struct key_request keys_begin(struct sharded *run, size_t writer, unsigned shard
                                   .shard = key->shard,
                                   .slot = keys_slot(slice_of_string(key->name)),
                                   .is_write = is_write};
-    CHECK(snprintf(request.token, sizeof request.token, "%08zu", request.number) == TOKEN_SIZE);
+    CHECK(snprintf(request.token, sizeof request.token, "%08zu", request.number) == APPENDED_SIZE);
     memcpy(request.key, key->name, sizeof request.key);
     buf_append(&keys->operations, &operation, sizeof operation);
     run->simulation.result->operations++;

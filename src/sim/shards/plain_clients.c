@@ -286,7 +286,7 @@ static void take_key_replies(struct plain_client *client, struct slice bytes)
         sizes[i] = take_key_reply(client, request, &reply);
         for (size_t earlier = 0; earlier < i && sizes[i] >= 0; earlier++) {
             if (strcmp(client->requests[earlier].key, request->key) == 0 &&
-                sizes[earlier] > sizes[i] - TOKEN_SIZE * request->is_write &&
+                sizes[earlier] > sizes[i] - APPENDED_SIZE * request->is_write &&
                 keys_is_checked(client->run, request)) {
                 simulation_fail(&client->run->simulation, "linearizability",
                                 "operation %zu has overtaken operation %zu of its pipeline",
@@ -351,7 +351,7 @@ static void take_transaction(struct plain_client *client, struct slice bytes)
     if (has_run && client->is_watching && client->watched_size >= 0 &&
         keys_is_checked(run, first)) {
         const struct redis_reply size = redis_reply_take(bytes, &used);
-        if (size.kind == ':' && size.number != client->watched_size + TOKEN_SIZE) {
+        if (size.kind == ':' && size.number != client->watched_size + APPENDED_SIZE) {
             simulation_fail(&run->simulation, "linearizability",
                             "operation %zu has run although the watched key %s had changed",
                             first->number, first->key);

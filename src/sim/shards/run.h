@@ -33,6 +33,7 @@ struct shard_node {
     char direct_address[24];
     uint64_t keys_digest;  /* of the state that was checked last */
     uint64_t other_digest; /* the same for the users, the settings and the shard's records */
+    uint64_t links_digest; /* the same for the links of a migration */
 };
 
 /* The Raft cluster that has a shard, or had it. */
@@ -50,6 +51,7 @@ struct group {
     uint64_t applied_index;    /* of the newest state in which a member had changed records */
     bool is_ready;             /* That state owns its slots, */
     struct shared_view shared; /* and has these users. */
+    uint64_t linked_index;     /* of a state with the links of a migration; 0: none had any */
 };
 
 /* What runs on a host. */
@@ -111,6 +113,7 @@ struct sharded {
     struct cache_client *cache_clients;
     struct subscribers *subscribers;
     struct searchers *searchers;
+    struct migrator *migrator; /* With --migration, it replaces the clients. Otherwise NULL. */
 };
 
 static inline struct sharded *sharded_of(struct simulation *simulation)
@@ -206,7 +209,7 @@ const char *checks_find_disorder(struct sharded *run);
 
 #define PINNED_PREFIX "{pinned"
 
-enum { KEY_NAME_SIZE = 32, TOKEN_SIZE = 8, PINNED_KEYS = NO_SHARD };
+enum { KEY_NAME_SIZE = 32, APPENDED_SIZE = 8, PINNED_KEYS = NO_SHARD };
 
 /* A read or an append. Its client keeps it until the reply. */
 struct key_request {
@@ -215,7 +218,7 @@ struct key_request {
     unsigned slot;
     bool is_write;
     char key[KEY_NAME_SIZE];
-    char token[TOKEN_SIZE + 1]; /* what a write appends */
+    char token[APPENDED_SIZE + 1]; /* what a write appends */
 };
 
 void keys_new(struct sharded *run);
@@ -312,5 +315,16 @@ void pinner_new(struct sharded *run);
 void searchers_new(struct sharded *run);
 /* A shard loses its data, and perhaps the index. */
 void searchers_note_loss(struct sharded *run);
+
+/* ---- the directory migration ---- */
+
+void migrator_new(struct sharded *run);
+void migrator_free(struct sharded *run);
+/* Checks the state of a server, whose keys, links or slots have changed. */
+void migrator_observe(struct shard_node *server, const struct map *map);
+/* The parent has just applied RELEASE, with this state. */
+void migrator_split(struct sharded *run, const struct map *map);
+/* Returns NULL once the cut-over is complete, and all migrated keys have accepted a write. */
+const char *migrator_problem(struct sharded *run);
 
 #endif

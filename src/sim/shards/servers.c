@@ -37,7 +37,7 @@ void shard_node_start(struct shard_node *server)
     options.segment_size = SEGMENT_SIZE;
     options.cache_size = CACHE_SIZE;
     options.snapshot_entries = group->run->snapshot_entries;
-    server->keys_digest = server->other_digest = 0;
+    server->keys_digest = server->other_digest = server->links_digest = 0;
     (void)sim_server_launch(&server->base, &options);
 }
 

@@ -2,6 +2,8 @@
  * One run with shards, from its seed to its result.
  *
  *     ├── assembly and faults: duration_s ──┤── recovery ──┤── failover ──┤── one shard down ──┤
+ *
+ * A run with --migration ends after the recovery, which includes the cut-over.
  */
 #include "sim/shards/run.h"
 
@@ -169,6 +171,28 @@ static void survive_outage(struct sharded *run)
     }
 }
 
+static void finish_migration(struct sharded *run)
+{
+    run->simulation.healed = true;
+    shard_faults_heal(run);
+    await(run, migrator_problem, RECOVERY_US, "liveness");
+    await(run, checks_find_disorder, RECOVERY_US, "liveness");
+}
+
+static void finish_clients(struct sharded *run)
+{
+    recover(run);
+    if (!simulation_failed(&run->simulation)) {
+        survive_failover(run);
+    }
+    if (!simulation_failed(&run->simulation)) {
+        survive_outage(run);
+        run->simulation.quiet = true;
+        await(run, checks_find_disorder, RECOVERY_US, "liveness");
+        keys_check_end(run);
+    }
+}
+
 /* ---- the run ---- */
 
 /* Half of the runs have slots that the client library cannot guess. */
@@ -183,6 +207,18 @@ static void draw_slots(struct sharded *run)
             range < run->count ? run->count - 1 - range : sharded_draw(run, 0, run->count - 1);
         memset(run->owners + range * (SLOTS / RANGES), (int)owner, SLOTS / RANGES);
     }
+}
+
+static void add_clients(struct sharded *run)
+{
+    cluster_clients_new(run);
+    library_clients_new(run);
+    plain_clients_new(run);
+    queue_clients_new(run);
+    cache_clients_new(run);
+    pinner_new(run);
+    subscribers_new(run);
+    searchers_new(run);
 }
 
 static void begin(struct sharded *run)
@@ -210,14 +246,7 @@ static void begin(struct sharded *run)
     keys_new(run);
     users_new(run);
     assembler_new(run);
-    cluster_clients_new(run);
-    library_clients_new(run);
-    plain_clients_new(run);
-    queue_clients_new(run);
-    cache_clients_new(run);
-    pinner_new(run);
-    subscribers_new(run);
-    searchers_new(run);
+    (simulation->options->has_migration ? migrator_new : add_clients)(run);
     shard_faults_new(run);
     splitter_new(run);
     if (run->count > 1) {
@@ -236,9 +265,13 @@ static void end(struct sharded *run)
             tcp_link_done(at->context);
         }
     }
-    subscribers_free(run);
-    plain_clients_free(run);
-    library_clients_free(run);
+    if (run->migrator != NULL) {
+        migrator_free(run);
+    } else {
+        subscribers_free(run);
+        plain_clients_free(run);
+        library_clients_free(run);
+    }
     splitter_free(run);
     assembler_free(run);
     groups_free(run);
@@ -255,16 +288,7 @@ void sharded_simulate(const struct simulation_options *options,
     begin(run);
     advance(run, (uint64_t)options->duration_s * SECOND_US);
     if (!ret_result->failed) {
-        recover(run);
-    }
-    if (!ret_result->failed) {
-        survive_failover(run);
-    }
-    if (!ret_result->failed) {
-        survive_outage(run);
-        run->simulation.quiet = true;
-        await(run, checks_find_disorder, RECOVERY_US, "liveness");
-        keys_check_end(run);
+        (run->migrator != NULL ? finish_migration : finish_clients)(run);
     }
     end(run);
     free(run);

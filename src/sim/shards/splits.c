@@ -95,8 +95,12 @@ static void take_release(struct shard_node *server, const struct map *map,
     memcpy(run->owners_with[run->count], run->owners, sizeof run->owners);
     keys_split(run, parent);
     users_inherit(run, run->count - 1, map);
-    cluster_clients_split(run, parent);
-    subscribers_add(run, run->count - 1);
+    if (run->migrator != NULL) {
+        migrator_split(run, map);
+    } else {
+        cluster_clients_split(run, parent);
+        subscribers_add(run, run->count - 1);
+    }
     look_at_new_servers(run);
     delay_child(run);
     strike(run);
