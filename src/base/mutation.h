@@ -117,6 +117,12 @@ enum mutation {
     MUTATION_copy_keeps_term = 116,     /* such a copy replies to any leader of its own term */
     MUTATION_outvote_alone = 117,       /* the leader's digest alone decides a dispute */
     MUTATION_resend_round = 118, /* send a tunnel's requests again without asking for receipts */
+    MUTATION_child_without_links = 130, /* a split's child does not inherit the migration's links */
+    MUTATION_skip_no_shard = 131, /* a resumed migration also sends to the shards that are ahead */
+    MUTATION_accept_any_position = 132,   /* KV.FOLLOW AT ignores the expected position */
+    MUTATION_sweep_all_slots = 133,       /* a link's full sync deletes the keys of other links */
+    MUTATION_keep_revision = 134,         /* revisions ignore the source's after a cut-over */
+    MUTATION_write_while_following = 135, /* ordinary clients may write before the cut-over */
 };
 
 /* Whether this bug is active. For the .c files of libraries. An unknown name is a compile error. */

@@ -38,6 +38,8 @@ NEED_SHARDS = ["ignore_ownership", "ack_users_early", "keep_deleted_users", "ser
 NEED_SPLITS = ["send_unapplied", "release_early", "announce_unapplied", "shared_terms",
                "late_snapshot", "write_while_frozen", "both_outcomes", "search_any_slots",
                "search_foreign_keys"]
+NEED_MIGRATION = ["child_without_links", "skip_no_shard", "accept_any_position", "sweep_all_slots",
+                  "keep_revision", "write_while_following"]
 NEED_ACCIDENTS = ["begin_anew", "found_unasked", "found_by_majority", "reuse_ticket",
                   "serve_unrecorded", "same_cluster_id", "first_leader_by_majority"]
 # Simulated searches are small, so they pause only when memory faults shorten the slices.
@@ -151,6 +153,8 @@ def hunt(name: str, number: int, seconds: int) -> Catch | None:
         return simulate(number, seconds, ["--shards", "2"])
     if name in NEED_SPLITS:
         return simulate(number, seconds, ["--splits", "2"])
+    if name in NEED_MIGRATION:
+        return simulate(number, seconds, ["--splits", "2", "--migration"])
     if name in NEED_ACCIDENTS:
         return simulate(number, seconds, ["--accidents"])
     if name in NEED_SHORT_SLICES:

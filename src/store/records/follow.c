@@ -1,6 +1,7 @@
 #include "store/records/follow.h"
 
 #include "base/amounts.h"
+#include "base/mutation.h"
 #include "store/commands/arguments.h"
 #include "store/commands/call.h"
 #include "store/kv/etcd_databases.h"
@@ -162,7 +163,8 @@ static bool is_of_link(const struct map *map, struct slice key, const void *cont
 {
     const struct link_keys *keys = context;
     const unsigned slot = key_is_local(key) ? SLOT_OF_FIRST_SHARD : pins_slot(&keys->pins, key);
-    return (keys->slots[slot / 8] >> slot % 8 & 1) != 0 && !changes_is_stream(map, 0, key);
+    return ((keys->slots[slot / 8] >> slot % 8 & 1) != 0 || MUTATION(sweep_all_slots)) &&
+           !changes_is_stream(map, 0, key);
 }
 
 static bool sweep(struct store *store, struct reader *arguments)
@@ -200,7 +202,8 @@ static bool advance(struct store *store, struct reader *arguments)
     if (link.error[0] != '\0') {
         return fail_with(store, "BROKEN a write of the source has failed: %s", link.error);
     }
-    if (!slice_equal(reader_sized(arguments), slice_of_string(link.position))) {
+    if (!slice_equal(reader_sized(arguments), slice_of_string(link.position)) &&
+        !MUTATION(accept_any_position)) {
         return fail_with(store, "POSITION the link is at '%s'", link.position);
     }
     if (!parse_text(store, arguments, link.position)) {
@@ -251,7 +254,8 @@ enum removal { REMOVAL_CUT_OVER, REMOVAL_TAKEOVER, REMOVAL_ABANDON };
 static void promote(struct store *store, const struct source_link *link, uint64_t last_revision,
                     enum removal removal)
 {
-    const uint64_t revision = unused_revision(&store->map, last_revision);
+    const uint64_t revision =
+        unused_revision(&store->map, MUTATION(keep_revision) ? 0 : last_revision);
     if (link->keyspace == FOLLOWED_REDIS) {
         store->revision_min = revision;
     } else if (removal != REMOVAL_CUT_OVER) {

@@ -1,6 +1,7 @@
 /* Which requests a cluster accepts while it follows a source, and what a failed write does. */
 #include "store/records/follow.h"
 
+#include "base/mutation.h"
 #include "store/commands/call.h"
 #include "store/commands/internal_call.h"
 #include "store/encoding/reply_value.h"
@@ -41,7 +42,8 @@ bool follow_admits(const struct store *store, const struct command *command)
     if (store->following.state == ENTRY_FOLLOWED) {
         return !follows_other(store, keyspace);
     }
-    return store->following.state != ENTRY_FENCED && (store->map.followed & keyspace) == 0;
+    return store->following.state != ENTRY_FENCED &&
+           ((store->map.followed & keyspace) == 0 || MUTATION(write_while_following));
 }
 
 bool follow_reads_keys(const struct command *command)

@@ -287,7 +287,7 @@ static bool own(struct step *step)
     split_store_directory(step->map, step->stored,
                           (struct shard_own){child, step->given->rows[child].identity});
     archives_inherit(step->store, &archives, step->split.index);
-    links_inherit(step->map, buf_slice(&links));
+    links_inherit(step->map, MUTATION(child_without_links) ? slice_of(NULL, 0) : buf_slice(&links));
     buf_done(&links);
     if (has_standby) {
         source_begin_for_child(step->store, step->given);

@@ -1,6 +1,7 @@
 #include "tools/migrate/from_redis/follower.h"
 
 #include "base/amounts.h"
+#include "base/mutation.h"
 #include "config/program/interrupt.h"
 
 #include <string.h>
@@ -128,7 +129,7 @@ static void find_offsets(struct follower *follower)
             memcpy(applier->changed, lane->committed, sizeof applier->changed);
         }
         follower->offsets[lane->target->shard] = offset;
-        if (offset > follower->position.offset) {
+        if (offset > follower->position.offset && !MUTATION(skip_no_shard)) {
             applier->skipped |= SHARD_BIT(lane->target->shard);
         }
     }
