@@ -110,6 +110,15 @@ static bool resend(struct applier *applier, struct lane *lane, const struct sour
     return true;
 }
 
+/* A split changes the epoch, as a takeover does. Only a directory that is read after the epoch can
+ * tell them apart. */
+static bool find_link(const struct applier *applier, struct lane *lane, struct source_link *stored)
+{
+    return target_find(lane->target, stored) &&
+           (applier->layout == NULL || stored->epoch == 0 || stored->epoch == *lane->epoch ||
+            target_refresh_directory(lane->target));
+}
+
 static bool recover(struct applier *applier, struct lane *lane)
 {
     struct channel *channel = &lane->target->channel;
@@ -120,7 +129,7 @@ static bool recover(struct applier *applier, struct lane *lane)
     channel_close(channel);
     channel->timeout_ms = applier->timeout_ms;
     while (applier_sleep(applier, RETRY_MS)) {
-        if (target_find(lane->target, &stored)) {
+        if (find_link(applier, lane, &stored)) {
             return resend(applier, lane, &stored);
         }
         if (channel->is_refused || applier->gives_up) {

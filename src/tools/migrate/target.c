@@ -252,6 +252,12 @@ bool target_connect(struct target *target)
                                    !target->channel.is_refused && try_servers(target));
 }
 
+bool target_refresh_directory(struct target *target)
+{
+    char leader[ADDRESS_SIZE_MAX];
+    return find_leader(target, leader);
+}
+
 bool target_call(struct target *target, const char *const *words, struct response *ret_reply)
 {
     struct channel *channel = &target->channel;

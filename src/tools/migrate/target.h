@@ -56,6 +56,9 @@ bool channel_read_directory(struct channel *channel, unsigned *ret_shard,
 /* Connects to the next server that responds. Tries each server once. */
 bool target_connect(struct target *target);
 
+/* Reads `directory` again, over the open connection. */
+bool target_refresh_directory(struct target *target);
+
 /* Sends a command that is safe to repeat. Reconnects and retries until the timeout. Other error
  * replies are returned as replies. */
 bool target_call(struct target *target, const char *const *words, struct response *ret_reply);
