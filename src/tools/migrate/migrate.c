@@ -216,8 +216,11 @@ bool migration_check_unsplit(struct migration *migration)
 {
     for (size_t shard = 0; shard < migration->layout.count; shard++) {
         struct target *target = migration_target(migration, shard);
-        if (!reconnect(target)) {
-            return false;
+        channel_close(&target->channel);
+        /* A server that lags behind the first split reports no shards. A read makes it catch up. */
+        if (!target_call(target, WORDS("KV.FOLLOWING"), &(struct response){0}) ||
+            !target_refresh_directory(target)) {
+            return migrate_fail_at(target);
         }
         if (layout_is_outdated(&migration->layout, target->directory)) {
             return migrate_fail("the cluster has just been split; run this command again");

@@ -224,12 +224,6 @@ void follow_kill(void *process)
 
 /* ---- the main thread ---- */
 
-static bool start_links(struct source *source)
-{
-    const struct target *failed = source_start_links(source);
-    return failed == NULL || migrate_fail_at(failed);
-}
-
 /* An interrupted start leaves some shards without a link. They must be empty. */
 static bool may_start(struct source *source)
 {
@@ -254,8 +248,7 @@ static bool start(struct migrator *migrator, struct invocation *invocation)
         migrator->is_over = true;
         return false;
     }
-    source->has_started = may_start(source) && start_links(source);
-    return source->has_started;
+    return may_start(source) && source_create_links(source);
 }
 
 /* After a split of either side. Returns false if the command ends instead. */
@@ -269,7 +262,7 @@ static bool restart(struct migrator *migrator, struct invocation *invocation)
         if (source->shards[0].link.epoch == 0) {
             return false;
         }
-        if (start_links(source)) {
+        if (source_start_links(source) == NULL) {
             return true;
         }
     }

@@ -148,6 +148,22 @@ struct target *source_start_links(struct source *source)
     return NULL;
 }
 
+/* Only the links that exist when a shard is split reach its child. A child without them would
+ * accept writes, and later count as cut over. */
+bool source_create_links(struct source *source)
+{
+    bool has_new_links = source->migration->replaces;
+    for (size_t i = 0; i < source->count; i++) {
+        has_new_links |= source->shards[i].link.epoch == 0 && !source->shards[i].awaits_link;
+    }
+    const struct target *failed = source_start_links(source);
+    if (failed != NULL) {
+        return migrate_fail_at(failed);
+    }
+    source->has_started = !has_new_links || migration_check_unsplit(source->migration);
+    return source->has_started;
+}
+
 /* One flush is faster than a sweep for each link. All links are marked as partial before it. */
 static bool clear_all(struct source *source)
 {
@@ -248,14 +264,9 @@ bool source_follow(struct source *source)
     }
     const bool may_replace = migration->replaces || source->link_count == 0;
     struct site_follower *site = NULL;
-    if (!may_start(source)) {
+    if (!may_start(source) || !source_create_links(source)) {
         return false;
     }
-    const struct target *failed = source_start_links(source);
-    if (failed != NULL) {
-        return migrate_fail_at(failed);
-    }
-    source->has_started = true;
     const bool has_final_users = source->cut_over_shards != 0;
     if (!has_final_users && !baseline_hand_to_link(migration, source->shards[0].link.name)) {
         return migrate_fail_at_target(migration);

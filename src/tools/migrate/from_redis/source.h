@@ -113,6 +113,9 @@ bool source_load_links(struct source *source);
  * has failed, whose error the caller prints. */
 struct target *source_start_links(struct source *source);
 
+/* The same at the start of a command. Sets `has_started`. */
+bool source_create_links(struct source *source);
+
 /* Waits until every shard of the cluster has a whole copy of every primary. */
 bool source_await_complete_copy(struct source *source);
 
