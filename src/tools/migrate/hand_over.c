@@ -1,8 +1,10 @@
 #include "tools/migrate/hand_over.h"
 
+#include "base/number.h"
 #include "config/program/interrupt.h"
 
-#define RECORD_RECEIPT "cut-over" /* It belongs to no link. */
+/* It belongs to no link. Its value is the intent, and the number of shards at that time. */
+#define RECORD_RECEIPT "cut-over"
 
 enum { RETRY_MS = 100 };
 
@@ -13,14 +15,27 @@ bool hand_over_clear_receipt(struct target *shard)
     return target_record(shard, "", RECORD_RECEIPT, "");
 }
 
-bool hand_over_find_receipt(struct target *shard, bool *ret_has_receipt)
+bool hand_over_find_receipt(struct target *shard, uint64_t *ret_shard_count)
 {
     struct response records;
     if (!target_demand(shard, WORDS("KV.FOLLOWING", ""), &records)) {
         return false;
     }
-    *ret_has_receipt = response_field(records, RECORD_RECEIPT).text.size > 0;
+    struct slice receipt = response_field(records, RECORD_RECEIPT).text;
+    if (text_split(&receipt, ' ').size == 0) {
+        *ret_shard_count = 0;
+    } else if (!number_parse_digits(receipt, ret_shard_count)) {
+        *ret_shard_count = SHARDS_MAX; /* Earlier versions stored only the intent. */
+    }
     return true;
+}
+
+static bool store_receipt(const struct hand_over *hand_over, struct target *shard)
+{
+    char receipt[2 * sizeof(struct decimal)];
+    (void)snprintf(receipt, sizeof receipt, "%s %zu", hand_over->intent.text,
+                   hand_over->migration->layout.count);
+    return target_record(shard, "", RECORD_RECEIPT, receipt);
 }
 
 /* ---- the intent ---- */
@@ -96,8 +111,7 @@ static bool remove_part(const struct hand_over *hand_over, const struct hand_ove
     const char *const *finish = WORDS("KV.FOLLOW", "FINISH", link.name, hand_over->intent.text,
                                       hand_over->includes_etcd ? "ALL" : NULL);
     interrupt_forget();
-    const bool is_known = (!hand_over->covers_shards ||
-                           target_record(target, "", RECORD_RECEIPT, hand_over->intent.text)) &&
+    const bool is_known = (!hand_over->covers_shards || store_receipt(hand_over, target)) &&
                           target_demand(target, finish, &reply) && target_find(target, &link);
     interrupt_forget();
     if (!is_known) {

@@ -12,7 +12,8 @@
  * With shards, all primaries are fenced and drained first. Then the shards remove their links one
  * by one, and each stores a *receipt* before that. From the first removal on, no fence is lifted,
  * and a repeated cut-over finishes the shards that still have a link. The receipt distinguishes a
- * shard that is done from one that has lost its link in another way.
+ * shard that is done from one that has lost its link in another way. A shard that is done may be
+ * split meanwhile, so its receipt also covers the shards that it gets later.
  */
 #ifndef TOOLS_MIGRATE_HAND_OVER_H
 #define TOOLS_MIGRATE_HAND_OVER_H
@@ -71,8 +72,9 @@ bool hand_over_abandon(struct hand_over *hand_over);
  * reopens the source first, and then waits for the cluster. */
 bool hand_over_force_back(struct hand_over *hand_over);
 
-/* Both leave their error in the shard's channel. A new link must clear the receipt first. */
-bool hand_over_find_receipt(struct target *shard, bool *ret_has_receipt);
+/* Both leave their error in the shard's channel. A new link must clear the receipt first. The
+ * count is that of the cluster's shards when the receipt was stored, or 0 without a receipt. */
+bool hand_over_find_receipt(struct target *shard, uint64_t *ret_shard_count);
 bool hand_over_clear_receipt(struct target *shard);
 
 #endif

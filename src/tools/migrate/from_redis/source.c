@@ -340,21 +340,37 @@ static void take_links(struct source *source, struct shard *shard, const struct 
                          source->directory->rows[shard - source->shards].has_parent;
 }
 
+/* Sets counts[shard] as hand_over_find_receipt does. A shard that was split from one with a receipt
+ * never had links, and shares that receipt. Parents come first. */
+static bool find_receipt(struct target *target, uint64_t counts[SHARDS_MAX])
+{
+    const unsigned shard = target->shard;
+    if (!hand_over_find_receipt(target, &counts[shard])) {
+        return migrate_fail_at(target);
+    }
+    const struct shard_row *row = &target->directory->rows[shard];
+    if (counts[shard] == 0 && row->has_parent && counts[row->parent] <= shard) {
+        counts[shard] = counts[row->parent];
+    }
+    return true;
+}
+
 /* When all links are gone, the receipts are those of a finished migration. */
 static bool find_cut_over_shards(struct source *source, const struct link_list *lists)
 {
     struct migration *migration = source->migration;
+    uint64_t counts[SHARDS_MAX] = {0};
     source->cut_over_shards = 0;
     source->unlinked_shards = 0;
     for (size_t i = 0; source->link_count > 0 && i < migration->layout.count; i++) {
-        bool is_cut_over = source->has_started;
         if (lists[i].count > 0) {
             continue;
         }
-        if (!is_cut_over && !migration->replaces &&
-            !hand_over_find_receipt(migration_target(migration, i), &is_cut_over)) {
-            return migrate_fail_at(migration_target(migration, i));
+        if (!source->has_started && !migration->replaces &&
+            !find_receipt(migration_target(migration, i), counts)) {
+            return false;
         }
+        const bool is_cut_over = source->has_started || counts[i] != 0;
         *(is_cut_over ? &source->cut_over_shards : &source->unlinked_shards) |= SHARD_BIT(i);
     }
     return true;
