@@ -4,7 +4,6 @@
  */
 #include "sim/shards/migration/migrator.h"
 
-#include "base/amounts.h"
 #include "base/memory.h"
 #include "tools/migrate/from_redis/follower.h"
 
@@ -17,6 +16,8 @@ enum {
     NO_BACKLOG_PERCENT = 10, /* of the connections to the source need a full sync */
     DISCONNECT_ONE_IN = 150, /* of the reads from its stream */
     SUBMIT_PERCENT = 25,     /* of the keys end a transaction of a full sync */
+    STRAY_SEED_PERIOD = 3,   /* One of so many seeds has stray transactions, */
+    STRAY_PERCENT = 5,       /* after this share of the reads. */
 };
 
 /* ---- the steps of tools/migrate/follow.h ---- */
@@ -131,6 +132,35 @@ static void read_stream(struct mock_follower *follower)
     }
 }
 
+/* Sends a transaction from before or after a shard's position, which the shard must refuse. The
+ * tool does that only if a request is delayed or refused at the right moment, which is too rare. */
+static void send_stray(struct mock_follower *follower)
+{
+    struct applier *applier = &follower->tool.base.applier;
+    const struct mock_key *key =
+        &follower->mock->keys[sharded_draw(follower->run, 0, MOCK_KEYS - 1)];
+    const unsigned shard = layout_owner(applier->layout, 0, slice_of_string(key->name));
+    for (struct lane *lane = applier->lanes; lane < applier_lanes_end(applier); lane++) {
+        if (lane->target->shard != shard || !applier_drain(applier)) {
+            continue;
+        }
+        struct channel *channel = &lane->target->channel;
+        struct position position = position_parse(lane->committed);
+        char expected[LINK_TEXT_SIZE];
+        struct response reply;
+        const bool is_late = position.offset > 0 && sharded_chance(follower->run, 50);
+        position.offset = is_late ? position.offset - 1 : position.offset + 1;
+        position_format(&position, expected);
+        (void)(channel_call(channel, WORDS("MULTI"), &reply) && reply.type == '+' &&
+               channel_call(channel,
+                            WORDS("KV.FOLLOW", "AT", applier->link->name,
+                                  decimal(*lane->epoch).text, expected, lane->committed),
+                            &reply) &&
+               channel_call(channel, WORDS("APPEND", key->name, "stray,"), &reply) &&
+               channel_call(channel, WORDS("EXEC"), &reply));
+    }
+}
+
 static void follow_stream(struct link_follower *base)
 {
     struct mock_follower *follower = follower_of(base);
@@ -138,6 +168,10 @@ static void follow_stream(struct link_follower *base)
     struct channel *channel = &follower->tool.feed.channel;
     while (channel->error[0] == '\0' && applier_poll(&base->applier)) {
         read_stream(follower);
+        if (run->simulation.options->seed % STRAY_SEED_PERIOD == 0 && !run->simulation.healed &&
+            sharded_chance(run, STRAY_PERCENT)) {
+            send_stray(follower);
+        }
         (void)applier_sleep(&base->applier, (uint32_t)sharded_draw(run, 1, POLL_MS_MAX));
         if (!run->simulation.healed && sharded_draw(run, 1, DISCONNECT_ONE_IN) == 1) {
             (void)channel_fail(channel, "the connection was closed");
