@@ -49,8 +49,9 @@ static void open_state(struct client_connection *connection)
     if (connection->console.is_active) {
         redis->version = 3;
         redis->database = connection->console.database;
-        redis->may_span_slots = true; /* It renames keys, and deletes many in one transaction. */
-        connection->is_direct = true;
+        redis->may_span_slots = !front->shards->is_sharded; /* check-slots is for applications. */
+        connection->wants_all_shards = true;
+        connection->is_direct = false; /* `kvapp console` may have come to the direct port. */
         buf_print(&redis->name, "console");
     }
     redis->active_us = io_now_us(front->io);

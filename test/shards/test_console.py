@@ -109,7 +109,7 @@ def the_proxy_reaches_every_shard_and_starts_without_shard_0(env: Environment) -
 def chromium_switches_between_shards_and_edits_their_keys(env: Environment) -> None:
     shards = started(env, 3)
     key = shards.key_of(1)
-    renamed = shards.key_of(1, "renamed")
+    renamed = f"{{{key}}}:renamed"
     with console_with(env, "--cluster", shards.text, "--port", "0") as console, \
             opened(env, console.link, may_fail=True) as browser:
         page = Editor(browser, console.origin)
@@ -121,15 +121,12 @@ def chromium_switches_between_shards_and_edits_their_keys(env: Environment) -> N
         page.wait("#value", "value1")
         page.edit("Rename", New=renamed)
         expect_equal(shards.ask(1, "GET", renamed), b"value1")
-        page.review("New key", place="#list", Name=shards.key_of(2, "new"), Value="x")
-        page.press("Create")
-        page.wait(DIALOG, "belongs to shard 2")
 
         browser.open(f"{console.origin}/shard/1/commands.html")
         page.wait("#shard-bar", "cover only shard 1")
         browser.wait("return document.activeElement.tagName === 'TEXTAREA'", seconds=WAIT_S)
         browser.press(*f"GET {shards.key_of(0)}", ENTER)
-        page.wait("main", "The key belongs to shard 0")
+        page.wait("main", "value0")
         browser.open(f"{console.origin}/search.html")
         page.wait("#indexes", "FT.CREATE")
 

@@ -82,6 +82,7 @@ void http_shards_put_session(const struct front *front, bool may_see_addresses, 
     if (!shards->is_sharded) {
         return;
     }
+    json_put_number(out, "shard_count", shards->directory == NULL ? 0 : shards->directory->count);
     const size_t count = begin_list(shards, out);
     for (unsigned shard = 0; shard < count; shard++) {
         json_next_object(out);

@@ -7,7 +7,7 @@
 import { callEtcd, run } from './commands_api.js';
 import { loadTime } from './edit_buttons.js';
 import { NO_LEASE, isUnchanged, readKeys, stateOf, writeOf } from './edit_etcd.js';
-import { isError, throwError } from './edit_redis.js';
+import { isCrossSlot, isError, throwError } from './edit_redis.js';
 
 const redis = {
     countMax: 500,
@@ -23,14 +23,15 @@ const redis = {
                 : { ...one, revision, copy: undefined };
         }).filter(({ revision }) => revision);
     },
-    // One transaction for all keys is much cheaper, and succeeds unless one of them has changed.
+    // One transaction for all keys is much cheaper. It has no effect if one of them has changed, or
+    // if shards do not let it span slots.
     async remove(db, items) {
         const transactionOf = (some) => [['MULTI'],
             ...some.map(({ key, revision }) => ['KV.FENCE', key, revision]),
             ['DEL', ...some.map(({ key }) => key)], ['EXEC']];
         const together = await run(db, transactionOf(items));
-        throwError([...together, ...together.at(-1) ?? []]);
-        if (together.at(-1) !== null) {
+        if (!together.some(isCrossSlot) && together.at(-1) !== null) {
+            throwError(together.flat());
             return items.map(() => true);
         }
         const replies = await run(db, items.flatMap((item) => transactionOf([item])));

@@ -2,15 +2,12 @@
 // the page keeps the database and the open transaction, and declines the commands whose effect
 // would end with the request. Nothing is ever sent twice.
 import { run, stream } from './commands_api.js';
+import { confirmDangerous } from './commands_confirm.js';
 import { drawReply, newBudget } from './commands_replies.js';
 import { drawCommand, drawCut, drawNotice } from './commands_views.js';
-import {
-    Refusal, element, fetchJson, formatAmount, formatCount, sentenceOf, shards, show,
-} from './common.js';
-import { confirmAction } from './dialog.js';
+import { Refusal, element, formatAmount, formatCount, sentenceOf, show } from './common.js';
 import { drawMonitorLine } from './monitor_lines.js';
 import { ReplyError, Scalar } from './resp.js';
-import { explainMoved, inOwnShard } from './shards.js';
 
 const STREAMS = ['monitor', 'psubscribe', 'ssubscribe', 'subscribe'];
 const REPLIES_MAX = 100; // of a transaction
@@ -18,8 +15,6 @@ const MESSAGES_MAX = 200;
 const MESSAGE_SIZE_MAX = 1024;
 const REDRAW_MS = 250;
 const MONITOR_MS = 60 * 1000;
-const CONFIRMED_SHOWN_MAX = 10;
-const SERVER_TIMEOUT_MS = 2000;
 
 const OWN_CONNECTION = 'each command here has its own connection';
 const DECLINED = new Map([
@@ -28,7 +23,7 @@ const DECLINED = new Map([
     ['unwatch watch', `${OWN_CONNECTION}. For a conditional transaction, read KV.REVISION key, ` +
         'and send KV.FENCE key revision after MULTI'],
     ['client|caching client|no-evict client|no-touch client|reply client|setinfo client|setname ' +
-        'client|tracking asking readonly readwrite',
+        'client|tracking asking kv.spanslots readonly readwrite',
     `${OWN_CONNECTION}, so the setting would not last`],
     ['punsubscribe sunsubscribe unsubscribe', 'a subscription ends when you press Stop'],
     ['psync replconf sync', 'it is for replicas. For a copy of the data, use kvapp client backup'],
@@ -56,34 +51,6 @@ function failureOf(error, signal) {
         return unknownOutcome(signal.aborted);
     }
     return error instanceof Refusal ? new Failure('bad', sentenceOf(error)) : error;
-}
-
-// `commands` are {words, db}. Returns whether the user agrees.
-async function confirmDangerous(table, commands) {
-    // A proxy may have changed the server since the page was loaded, which matters for SHUTDOWN.
-    const server = await fetchJson('session', { signal: AbortSignal.timeout(SERVER_TIMEOUT_MS) })
-        .then(({ id }) => ` on node ${id}`, () => '');
-    const drawOne = ({ words, db }) => element('p', {},
-        element('code', { class: 'command quiet' }, `db${db}> `),
-        element('b', {}, drawCommand(table, db, words)),
-        element('br', {}), table.find(words).summary);
-    const others = commands.length - CONFIRMED_SHOWN_MAX;
-    return confirmAction({
-        title: `Run ${formatAmount(commands.length, 'dangerous command')}${server}${inOwnShard()}?`,
-        content: [
-            commands.slice(0, CONFIRMED_SHOWN_MAX).map(drawOne),
-            others > 0 ? element('p', {}, `And ${formatCount(others)} more.`) : null,
-            commands.every(({ words }) => table.find(words).name === 'keys')
-                ? element('p', {}, 'KEYS visits every key, which can delay other clients. ',
-                    'SCAN works in small steps.')
-                : element('p', {}, element('b', {}, 'The console cannot undo this. '),
-                    shards.own === undefined
-                        ? 'Changes to keys and users apply to the whole cluster.'
-                        : 'Changes to keys apply only to this shard, and changes to users to all.'),
-        ],
-        action: 'Run',
-        isDangerous: true,
-    });
 }
 
 export class Session {
@@ -116,9 +83,7 @@ export class Session {
     async dispatch(words, place, signal) {
         const name = this.nameOf(words);
         const finish = (reply) => {
-            const isMoved = reply instanceof ReplyError && reply.message.startsWith('MOVED ');
-            show(place, drawReply(reply, name, this.db), isMoved
-                ? drawNotice('plain', sentenceOf({ message: explainMoved(reply.message) })) : null);
+            show(place, drawReply(reply, name, this.db));
             return !(reply instanceof ReplyError);
         };
         if (DECLINED.has(name) || (this.transaction && STREAMS.includes(name))) {

@@ -4,12 +4,14 @@ import { Refusal } from './common.js';
 import { KINDS } from './edit_slots.js';
 import { decodeUtf8 } from './keys_bytes.js';
 import { ReplyError } from './resp.js';
-import { explainMoved } from './shards.js';
 
 const TRANSIENT = /^(TRYAGAIN|CLUSTERDOWN|LOADING|BUSY) /;
 const MISMATCH = /^(WRONGTYPE|NOGROUP)|doesn't exist|wrong type/i;
+const CROSS_SLOT = 'nothing was changed: with shards, two keys can change atomically only if ' +
+    'their names have the same hash tag, as {user:7}:old and {user:7}:new do';
 
 export const isError = (reply) => reply instanceof ReplyError;
+export const isCrossSlot = (reply) => isError(reply) && reply.message.startsWith('CROSSSLOT ');
 
 // Throws the first error among the replies. Status 503 invites a retry, and 0 means that the
 // outcome is unknown.
@@ -18,7 +20,7 @@ export function throwError(replies) {
     if (error !== undefined) {
         const { message } = error;
         const status = message.startsWith('UNKNOWN ') ? 0 : TRANSIENT.test(message) ? 503 : 400;
-        throw new Refusal(status, explainMoved(decodeUtf8(message)));
+        throw new Refusal(status, isCrossSlot(error) ? CROSS_SLOT : decodeUtf8(message));
     }
 }
 

@@ -7,7 +7,7 @@ page_files = custom_target(
         'activity_page.js', 'activity_slowlog.js', 'activity_tools.js', 'monitor_lines.js',
         'commands.css', 'commands.html', 'commands.js', 'commands_help.js', 'commands_history.js',
         'commands_input.js', 'commands_replies.js', 'commands_session.js', 'commands_table.js',
-        'commands_views.js', 'commands_words.js',
+        'commands_confirm.js', 'commands_views.js', 'commands_words.js',
         'common.css', 'common.js', 'icon.svg',
         'commands_api.js', 'dialog.js', 'resp.js',
         'bulk_delete.js', 'bulk_export.js', 'bulk_keys.js', 'bulk_stores.js',

@@ -2,8 +2,6 @@
 // the same view of the other shards.
 import { element, fetchJson, isProxied, reachableUrl, shards, show } from './common.js';
 
-const MOVED = /^MOVED (\d+) (\S+)/;
-
 const bar = element('nav', { id: 'shard-bar', class: 'tabs', 'aria-label': 'Shards' });
 
 // Returns the URL of a shard's console, or null if this browser cannot reach it.
@@ -26,18 +24,6 @@ export function linkToShard(number, text) {
 // For titles and summaries: ' in shard 1', or '' without shards.
 export const inOwnShard = () => (shards.own === undefined ? '' : ` in shard ${shards.own}`);
 
-// Turns a MOVED error into a sentence. Returns other errors as they are.
-export function explainMoved(message) {
-    const [, slot, address] = MOVED.exec(message) ?? [];
-    if (slot === undefined) {
-        return message;
-    }
-    const owner = shards.all.findIndex(({ ranges }) =>
-        ranges?.some(([first, last]) => first <= Number(slot) && Number(slot) <= last));
-    return `the key belongs to ${owner < 0 ? `the shard at ${address}` : `shard ${owner}`}, but ` +
-        `this page works in shard ${shards.own}. Nothing was changed: switch to that shard above`;
-}
-
 function drawShard(_, number) {
     const title = `Shard ${number}`;
     if (number === shards.own) {
@@ -49,7 +35,7 @@ function drawShard(_, number) {
 function showBar() {
     const lacksLinks = shards.all.some((_, at) => at !== shards.own && urlOfShard(at) === null);
     show(bar, shards.all.map(drawShard), element('span', { class: 'quiet' },
-        `Keys, memory, commands and activity cover only shard ${shards.own}.`,
+        `Keys, memory and activity cover only shard ${shards.own}.`,
         lacksLinks ? ' To reach every shard from here, use kvapp console.' : null));
 }
 

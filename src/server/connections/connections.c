@@ -201,8 +201,9 @@ void connection_end(struct client_connection *connection)
 static bool take_bytes(struct client_connection *connection, struct slice bytes)
 {
     const enum memory_pressure pressure = memory_pressure(connection->front->memory);
-    int result = connection->protocol->take(
-        connection, connection->console.is_active ? slice_of(NULL, 0) : bytes);
+    const bool has_one_request = connection->console.is_active && !connection->is_guest;
+    int result =
+        connection->protocol->take(connection, has_one_request ? slice_of(NULL, 0) : bytes);
     if (result == 0 && (unfinished_waits(connection) ||
                         (pressure == PRESSURE_CRITICAL && !connection->port->is_http))) {
         result = FRAME_READER_PAUSE;

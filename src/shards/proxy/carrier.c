@@ -64,13 +64,15 @@ static void send_waiting(struct carrier *carrier)
     }
 }
 
-static void fail_waiting(struct carrier *carrier, unsigned shard)
+static void fail_waiting(struct proxy *proxy, unsigned shard)
 {
-    char cause[128];
-    (void)snprintf(
-        cause, sizeof cause,
-        "CLUSTERDOWN this server cannot reach a leader of shard %u: see `kvapp client health`",
-        shard);
+    struct carrier *carrier = &proxy->carriers[shard];
+    char cause[160];
+    (void)snprintf(cause, sizeof cause,
+                   "CLUSTERDOWN this server cannot reach a leader of shard %u: %s", shard,
+                   proxy->server->shared.has_old_server
+                       ? "servers of release 0.8 take no forwarded requests, so upgrade them"
+                       : "see `kvapp client health`");
     LIST_EACH_SAFE (struct tunnel, tunnel, &carrier->waiting, waiting) {
         if (tunnel_is_busy(tunnel)) {
             tunnel_fail(tunnel, cause);
@@ -95,7 +97,7 @@ void carrier_step(struct proxy *proxy, unsigned shard)
     if (carrier->is_ready) {
         send_waiting(carrier);
     } else if (now_ms >= carrier->lost_ms + proxy_patience_ms(proxy)) {
-        fail_waiting(carrier, shard); /* So a shard that has long been down delays nobody. */
+        fail_waiting(proxy, shard); /* So a shard that has long been down delays nobody. */
     } else {
         proxy_poll(proxy);
     }

@@ -29,6 +29,7 @@ void guest_set_context(struct guest *guest, uint32_t context)
     redis->database = redis->transaction.database = context & CONTEXT_DATABASE;
     redis->version = (context & CONTEXT_RESP3) != 0 ? 3 : 2;
     redis->is_no_touch = (context & CONTEXT_NO_TOUCH) != 0;
+    guest->connection->console.is_active = (context & CONTEXT_CONSOLE) != 0;
     if ((context & CONTEXT_TRACKED) != 0) {
         struct tracking_client *client = tracking_on(redis);
         client->is_opt_in = (context & CONTEXT_OPT_IN) != 0;

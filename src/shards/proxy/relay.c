@@ -159,7 +159,8 @@ static uint32_t context_of(const struct tunnel *tunnel, const struct redis_reque
     const struct tracking_client *tracking = redis->tracking;
     uint32_t context = (tunnel->shard == 0 ? record->database : 0) |
                        (redis->version >= 3 ? CONTEXT_RESP3 : 0) |
-                       (redis->is_no_touch ? CONTEXT_NO_TOUCH : 0);
+                       (redis->is_no_touch ? CONTEXT_NO_TOUCH : 0) |
+                       (redis->connection->console.is_active ? CONTEXT_CONSOLE : 0);
     if (record->is_tracked && tracking != NULL) {
         context |= CONTEXT_TRACKED | (tracking->is_opt_in ? CONTEXT_OPT_IN : 0) |
                    (tracking->is_no_loop ? CONTEXT_NO_LOOP : 0);

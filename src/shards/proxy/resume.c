@@ -278,6 +278,12 @@ const struct result *resume_prepare(struct client_connection *connection, struct
     if (guest->link == NULL || !guests_may_serve(guest->link)) {
         return fail(guest, KV_ERR_CONNECTION, NULL);
     }
+    if (!request->is_read && !connection->front->shards->has_direct_port &&
+        view_level(connection->front->node) < LEVEL_TUNNELS) {
+        return fail(
+            guest, KV_ERR_REFUSED,
+            "the key's shard takes no forwarded writes before `kvapp client upgrade finish`");
+    }
     if (redis->batch.is_blocking && *timeout_ms > 0) {
         *timeout_ms = larger(minus(*timeout_ms, guest->round.waited_ms), 1);
     }

@@ -30,6 +30,7 @@ enum {
     CONTEXT_TRACKED = 1 << 10, /* The client caches what the request reads, */
     CONTEXT_OPT_IN = 1 << 11,  /* with these options of CLIENT TRACKING. */
     CONTEXT_NO_LOOP = 1 << 12,
+    CONTEXT_CONSOLE = 1 << 13, /* The audit log records all writes of the web console. */
 };
 
 /* Requests that are sent together. The next round begins after all their replies. */
