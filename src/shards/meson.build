@@ -16,6 +16,7 @@ shards_sources = files(
     'proxy/division.c',
     'proxy/guest.c',
     'proxy/guest_requests.c',
+    'proxy/inquiry.c',
     'proxy/mirrors.c',
     'proxy/proxy.c',
     'proxy/relay.c',

@@ -60,6 +60,7 @@ void guest_free(struct guest *guest)
     redis_of(guest->connection)->guest = NULL;
     list_remove(&guest->at);
     buf_done(&guest->receipts);
+    inquiry_forget(guest);
     free(guest);
 }
 

@@ -1,6 +1,7 @@
 /*
  * KV.GUEST, with which a client's server gives a guest the state of that client's connection. It
- * takes effect in the order of the other requests, also within MULTI, and has no reply:
+ * takes effect in the order of the other requests, also within MULTI, and except for an inquiry
+ * (inquiry.h) has no reply:
  *
  *     KV.GUEST order number [argument...]      `order` is an enum guest_order
  */
@@ -124,8 +125,13 @@ enum redis_taken guest_before(const struct handler_call *call)
     }
     uint64_t order;
     uint64_t number;
-    if (!redis_parse_number(call->request->arguments[1], &order) ||
-        !redis_parse_number(call->request->arguments[2], &number) || !obey(call, order, number)) {
+    const bool is_valid = redis_parse_number(call->request->arguments[1], &order) &&
+                          redis_parse_number(call->request->arguments[2], &number);
+    if (is_valid && order == GUEST_INQUIRY && call->request->count == FIRST_ARGUMENT + 1) {
+        call->redis->request.is_uncounted = true;
+        return inquiry_take(call, call->request->arguments[FIRST_ARGUMENT]);
+    }
+    if (!is_valid || !obey(call, order, number)) {
         return WITH_ERROR(REDIS_REJECTED, call->writer, "ERR syntax error");
     }
     call->redis->guest->control_count++;

@@ -47,6 +47,7 @@ struct proxy {
     struct list due_guests;
     struct list closing_guests; /* Their requests may still be logged. */
     struct caller fence_caller;
+    const struct inquiry_handler *inquiry_handler; /* may be NULL */
 };
 
 static inline struct proxy *proxy_of(const struct front *front)
@@ -136,6 +137,7 @@ struct relay {
     bool is_streaming;    /* The client has got the beginning of that job's reply. */
     bool has_replies;     /* Pushes must wait, or they could overtake a reply. */
     bool must_close;      /* The client can get no correct reply. */
+    bool is_inquiry;      /* Its connection has another protocol: inquiry.c. */
     struct buf pushes;
 };
 
@@ -286,6 +288,8 @@ struct guest {
     bool owes_ids;          /* An XREAD has begun, and its ids may still be replaced. */
     bool lacks_receipts[2]; /* of writes, and of blocking commands */
     struct result result;   /* of resume_prepare */
+    void *inquiry;          /* the handler's state, while it works on one */
+    struct buf inquiry_reply;
 };
 
 /* ---- guest.c ---- */
@@ -310,6 +314,7 @@ enum guest_order {
     GUEST_UNSUBSCRIBE, /* the same */
     GUEST_BROADCAST,   /* whether NOLOOP is on, and the prefixes; none: BCAST is off */
     GUEST_SYNC,
+    GUEST_INQUIRY, /* the question. Only this order has a reply. */
 };
 
 /* The error for a request whose keys have moved. It has the round's id, so no script can forge it.
@@ -324,6 +329,14 @@ enum guest_order {
 /* Appends a KV.GUEST with a number. The caller adds `more_count` arguments. */
 void guest_order_put(struct buf *out, enum guest_order order, uint64_t number, size_t more_count);
 void guest_set_context(struct guest *guest, uint32_t context);
+
+/* ---- inquiry.c ---- */
+
+/* Replaces relay_step. */
+void inquiry_step(struct relay *relay);
+/* Takes a GUEST_INQUIRY, as the hook `before` does. */
+enum redis_taken inquiry_take(const struct handler_call *call, struct slice question);
+void inquiry_forget(struct guest *guest);
 
 /* ---- resume.c ---- */
 

@@ -64,7 +64,7 @@ static void step_relays(struct proxy *proxy)
     list_init(&due);
     list_move(&due, &proxy->due_relays);
     LIST_DRAIN (struct relay, relay, &due, due) {
-        relay_step(relay);
+        (relay->is_inquiry ? inquiry_step : relay_step)(relay);
     }
 }
 

@@ -100,6 +100,9 @@ static void open_guest(struct tunnel *tunnel)
 {
     const struct client_connection *connection = tunnel->relay->connection;
     const struct client_address address = connection_peer(connection);
+    const bool is_inquiry = tunnel->relay->is_inquiry;
+    const struct slice name =
+        is_inquiry ? slice_of_string("console") : buf_slice(&redis_of(connection)->name);
     tunnel->id = prng_next(&connection->front->chance) | 1;
     tunnel->credit = TUNNEL_REQUEST_WINDOW;
     free(tunnel->user);
@@ -110,9 +113,11 @@ static void open_guest(struct tunnel *tunnel)
                                         .kind = TUNNEL_OPEN,
                                         .user = slice_of_string(tunnel->user),
                                         .address = slice_of_string(address.text),
-                                        .bytes = buf_slice(&redis_of(connection)->name)});
+                                        .bytes = name});
     buf_clear(&tunnel->preface);
-    mirrors_restore(tunnel);
+    if (!is_inquiry) {
+        mirrors_restore(tunnel);
+    }
 }
 
 static void wait_for_carrier(struct tunnel *tunnel)
@@ -143,7 +148,7 @@ void tunnel_lost(struct tunnel *tunnel)
     } else if (tunnel->was_sent) {
         tunnel->skipped_count = tunnel->round.reply_count = tunnel->reply_count;
         tunnel->round.is_resumed = tunnel->may_write && !MUTATION(resend_round);
-        if (redis_of(relay->connection)->batch.is_blocking) {
+        if (!relay->is_inquiry && batch_of(relay)->is_blocking) {
             tunnel->round.after_index =
                 larger(tunnel->round.after_index, carrier_of(tunnel)->settled_index);
         }
@@ -288,7 +293,7 @@ static int take_bytes(struct tunnel *tunnel, struct slice bytes)
         if (resp_scanner_is_idle(&tunnel->scanner)) {
             tunnel->is_in_push = bytes.data[0] == '>';
         }
-        if (!tunnel->is_in_push && !tunnel_is_busy(tunnel)) {
+        if (tunnel->is_in_push ? tunnel->relay->is_inquiry : !tunnel_is_busy(tunnel)) {
             return KV_ERR_MALFORMED;
         }
         const struct slice part = slice_of(bytes.data, resp_scan(&tunnel->scanner, bytes));
