@@ -9,6 +9,7 @@
 #include "server/connections/protocol_choice.h"
 #include "server/http_port/http_host.h"
 #include "server/logins/login.h"
+#include "server/route.h"
 #include "wire/http/http_server.h"
 
 enum {
@@ -118,6 +119,9 @@ static bool take_keyspace(const struct http_request *request, struct viewer *vie
     viewer->is_etcd = method[0] != '\0';
     if (viewer->is_etcd && viewer->connection->front->clients->gateway == NULL) {
         return http_refuse(400, "this server was built without etcd's API", ret_refusal);
+    }
+    if (viewer->is_etcd && viewer->connection->front->shards->number != 0) {
+        return http_refuse(421, admission_etcd_shard_sentence, ret_refusal);
     }
     viewer->database = (unsigned)database;
     return is_valid || http_refuse(400, "db must be a number from 0 to 15", ret_refusal);

@@ -12,6 +12,7 @@
 #include "server/connections/front.h"
 #include "server/http_port/http.h"
 #include "server/logins/login_native.h"
+#include "shards/proxy/inquiry.h"
 #include "wire/native_frames/frame_reader.h"
 
 #include <inttypes.h>
@@ -263,6 +264,7 @@ void console_site_init(struct kvapp_node *node)
     struct front *front = front_of(node);
     front->console = memory_new(1, sizeof *front->console);
     front->site = &site;
+    inquiries_set_handler(front, &browse_inquiry_handler);
     front->histories->write_own = history_write_own;
     /* Without an HTTP port, the tunnel tells `kvapp console` that there is none. */
     front->clients->tunnel = &tunnel_protocol;

@@ -1,20 +1,20 @@
-"""The web console shows one shard at a time, says so, and reaches the others."""
+"""The routes of the web console cover all shards, at any server."""
 
 import json
 import os
 import sys
+import time
 import urllib.error
+import urllib.parse
 import urllib.request
+from typing import Any
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
-from browser import ENTER
 from cluster import Environment, Server
-from console import EDITABLE, admitted_console, console_with
-from editing import DIALOG, Editor
+from console import EDITABLE, Console, admitted_console, console_with
 from sharded_cluster import Shards
 from tap import case, expect, expect_equal, run, wait_until
-from web_pages import click_link, opened, take_pictures
 
 WAIT_S = 60
 
@@ -37,29 +37,193 @@ def fetch(server: Server, path: str, login: str = "") -> tuple[int, str]:
         return error.code, error.read().decode().strip()
 
 
+def fill(shards: Shards, keys: list[str], value: str = "v") -> None:
+    with shards.connect_plainly(0) as connection:
+        for at in range(0, len(keys), 5000):
+            connection.pipeline([("SET", key, value) for key in keys[at:at + 5000]])
+
+
+def pages_of(console: Console, path: str, start: str = "") -> list[Any]:
+    pages = [console.get(f"{path}&from={start}")]
+    while "next" in pages[-1]:
+        pages.append(console.get(f"{path}&from={pages[-1]['next']}"))
+    return pages
+
+
+def names_of(pages: list[Any]) -> list[tuple[str, int | None]]:
+    """Returns each entry's name, and for a folder its number of keys."""
+    return [(urllib.parse.unquote(entry.get("key") or entry["prefix"]), entry.get("keys"))
+            for page in pages for entry in page["entries"]]
+
+
+def expect_refusal(console: Console, path: str, status: int, text: str) -> None:
+    response = console.request(path)
+    expect(response.status == status and text.encode() in response.body, path, response)
+
+
 @case(timeout=120)
-def routes_explain_what_is_not_in_the_shard(env: Environment) -> None:
-    shards = Shards(env, 2).start(assemble=False)
+def any_server_shows_the_keys_of_every_shard(env: Environment) -> None:
+    shards = Shards(env, 2, arguments=EDITABLE).start(assemble=False)
     with admitted_console(env, shards.clusters[1].text) as console:
-        response = console.request("/browse/keys")
-        expect(response.status == 503 and b"shard assemble" in response.body, "a refusal", response)
+        expect_refusal(console, "/browse/keys", 503, "shard assemble")
     shards.succeed("shard", "assemble")
-    with admitted_console(env, shards.clusters[1].text) as console:
-        for path, status, sentence in [
-                (f"value?key={shards.key_of(1)}", 404, "this key does not exist"),
-                (f"value?key={shards.key_of(0)}", 421, "this key belongs to shard 0"),
-                ("keys?db=3", 421, "this keyspace belongs to shard 0"),
-                ("keys?db=etcd", 421, "this keyspace belongs to shard 0")]:
-            response = console.request("/browse/" + path)
-            expect_equal((response.status, response.body.decode().strip()), (status, sentence))
-        shards.ask(0, "FT.CREATE", "books", "SCHEMA", "a", "TAG")
+    first, second = shards.key_of(0), shards.key_of(1)
+    large = "%" * 60000
+    fill(shards, [first, second], large)
+    with shards.connect_plainly(0) as connection:
+        connection.pipeline([("SELECT", 3), ("SET", "other", "x")])
+    shards.ask(1, "SET", "__shard__:own", "local")
+    for own in 0, 1:
+        def get(path: str, at: int = own) -> Any:
+            ticket = shards.ask(at, "KV.TICKET").decode()
+            status, body = fetch(shards.servers[at], "/browse/" + path, f"ticket={ticket}")
+            return json.loads(body) if status == 200 else (status, body)
+
+        for key in first, second:
+            expect_equal(urllib.parse.unquote(get(f"value?key={key}")["value"]["bytes"]), large)
+            expect_equal(names_of([get(f"keys?key={key}")]), [(key, None)])
+        expect_equal(get("value?key=__shard__:own")["value"]["bytes"], "local")
         for number in 0, 1:
-            shards.ask(number, "HSET", shards.key_of(number), "a", 1)
-        response = console.request("/browse/search?index=books")
-        expect(b'"total":2' in response.body, "the search misses a shard", response)
-        login = f"session={console.session}&shard=0"
-        response = console.request("/browse/keys", changed={"Kvapp-Login": login})
-        expect(response.status == 421 and b"another shard" in response.body, "a refusal", response)
+            expect_equal(get(f"value?key={shards.key_of(number, 'no')}"),
+                         (404, "this key does not exist"))
+        expect_equal(names_of([get("keys?db=3")]), [("other", None)])
+        expect_equal(get("keys?db=etcd")["entries"], [])
+        expect_equal(get("keys?type=wrong")[0], 400)
+        expect_equal(get("keyspaces")["keyspaces"],
+                     [{"db": "0", "keys": 3}, {"db": "3", "keys": 1}, {"db": "etcd", "keys": 0}])
+
+
+@case(timeout=240)
+def listings_equal_those_of_a_cluster_without_shards(env: Environment) -> None:
+    keys = [f"flat{n}" for n in range(450)] + [f"user:{n}:{part}" for n in range(250)
+                                               for part in ("cart", "name")[:1 + n % 2]]
+    keys += [f"deep/a/b/{n}" for n in range(9)] + ["user:", "lone:key", "a,\"b\"]:}", "a%41 +"]
+    paths = ["prefix=", "prefix=user:", "prefix=deep/", "match=*1*", "type=string", "match=user:1*",
+             "match=*&count=1000", "prefix=none"]
+    listings = []
+    for count in 0, 3:
+        shards = Shards(env, count).start()
+        fill(shards, keys)
+        with admitted_console(env, shards.text) as console:
+            listed = [pages_of(console, "/browse/keys?" + path) for path in paths]
+        expect(all(len(page["entries"]) <= 100 for page in listed[0]), "pages of the usual size")
+        listings.append([(names_of(pages), pages[-1]["total"]) for pages in listed])
+    for path, plain, sharded in zip(paths, *listings):
+        expect_equal(sharded, plain, path)
+
+
+@case(timeout=120)
+def hidden_keys_leave_no_trace(env: Environment) -> None:
+    shards = Shards(env, 2).start()
+    shards.succeed("acl", "setuser", "reader", "on", ">secret", "+@read", "~app:*", "~*:open")
+    fill(shards, [f"app:{n}" for n in range(300)] + [f"z{n}:open" for n in range(150)])
+
+    def responses() -> list[Any]:
+        with console_with(env, "--cluster", shards.text, "--port", "0", "--user", "reader",
+                          KVAPP_PASSWORD="secret") as console:
+            console.redeem()
+            found = [pages_of(console, "/browse/" + path) for path in (
+                "keyspaces?db=0", "keys?prefix=", "keys?prefix=app:", "keys?match=*", "memory?db=0",
+                "keys?key=secret1")]
+            for number in 0, 1:
+                expect_refusal(console, f"/browse/value?key={shards.key_of(number, 'secret')}", 403,
+                               "no permission")
+            return found
+
+    before = responses()
+    fill(shards, [f"{prefix}{n}{end}" for n in range(300)
+                  for prefix, end in (("secret", ""), ("z", ":closed"), ("a", ":b"))])
+    expect_equal(responses(), before)
+
+
+@case(timeout=120)
+def memory_and_indexes_add_up_all_shards(env: Environment) -> None:
+    shards = Shards(env, 2).start()
+    fill(shards, [f"a:{n}" for n in range(400)], "x" * 100)
+    shards.ask(0, "FT.CREATE", "books", "PREFIX", 1, "book", "SCHEMA", "year", "NUMERIC")
+    for number in 0, 1:
+        shards.ask(number, "HSET", shards.key_of(number, "book"), "year", 1)
+    invalid = shards.key_of(1, "book:invalid")
+    shards.ask(1, "HSET", invalid, "year", "unknown")
+    with admitted_console(env, shards.text) as console:
+        pages = pages_of(console, "/browse/memory?db=0")
+        expect_equal([sum(page[name] for page in pages) for name in ("keys", "scanned")], [403] * 2)
+        expect_equal({page["total"] for page in pages}, {403})
+        expect_equal(sum(group["keys"] for page in pages for group in page["groups"]
+                         if group.get("prefix") == "a:"), 400)
+        wait_until(lambda: console.get("/browse/index?index=books")["state"] == "ready", WAIT_S,
+                   "the index")
+        index = console.get("/browse/index?index=books")
+        expect_equal((index["documents"], index["invalid_keys"], index["invalid_key"]),
+                     (2, 1, invalid))
+        expect_equal(console.get("/browse/indexes")["indexes"][0]["documents"], 2)
+        expect_equal(console.get("/browse/search?index=books")["total"], 2)
+
+
+@case(timeout=120)
+def a_shard_that_is_down_is_named_and_never_silently_omitted(env: Environment) -> None:
+    shards = started(env, 2)
+    with admitted_console(env, shards.text) as console:
+        shards.servers[1].kill()
+        for path in "keys", "keyspaces", "memory", "indexes", f"value?key={shards.key_of(1)}":
+            expect_refusal(console, "/browse/" + path, 503, "the keys of shard 1 are unavailable")
+        page = console.get("/browse/keys?partial=1")
+        expect_equal((names_of([page]), page["missing_shards"], page.get("total")),
+                     ([(shards.key_of(0), None)], [1], None))
+        expect_equal(console.get("/browse/keyspaces?partial=1")["keyspaces"][0], {"db": "0"})
+        expect_equal(console.request(f"/browse/value?key={shards.key_of(0)}").status, 200)
+        shards.servers[1].start()
+        wait_until(lambda: console.request("/browse/keys").status == 200, WAIT_S, "shard 1")
+
+
+@case(timeout=240)
+def a_split_between_two_pages_loses_and_repeats_no_key(env: Environment) -> None:
+    shards = Shards(env, 0).start()
+    keys = sorted(f"key{n}" for n in range(500))
+    fill(shards, keys)
+    with admitted_console(env, shards.text) as console:
+        for parent in 0, 1:
+            first = console.get("/browse/keys?prefix=")
+            scan = console.get("/browse/memory?count=10")
+            shards.split(parent)
+            pages = [first, *pages_of(console, "/browse/keys?prefix=", first["next"])]
+            expect_equal([name for name, _ in names_of(pages)], keys)
+            expect_refusal(console, f"/browse/memory?from={scan['next']}", 410, "split")
+
+
+@case(timeout=120)
+def the_owner_audits_the_writes_of_the_console(env: Environment) -> None:
+    shards = Shards(env, 2, arguments=EDITABLE)
+    path = os.path.join(env.folder, "audit.log")
+    shards.servers[1].arguments += ["--audit", path]
+    shards.start()
+    key = shards.key_of(1)
+    with admitted_console(env, shards.text) as console:
+        expect_equal(console.run(["SET", key, "1"], ["DBSIZE"]), b"+OK\r\n:1\r\n")
+
+    def is_recorded() -> bool:
+        with open(path, encoding="utf-8") as file:
+            return any(record.get("key") == key and record.get("via") == "console"
+                       for record in map(json.loads, file))
+
+    wait_until(is_recorded, WAIT_S, "the record")
+
+
+@case(timeout=900)
+def the_first_page_of_a_million_keys_takes_less_than_a_second(env: Environment) -> None:
+    shards = Shards(env, 3).start()
+    script = "for n = 1, 33334 do redis.call('SET', 'user:' .. n .. ':' .. KEYS[1], 'v') end"
+    for number in range(3):
+        for _, tag in zip(range(10), shards.keys_of(number)):
+            expect_equal(shards.ask(number, "EVAL", script, 1, f"{{{tag}}}"), None)
+    with admitted_console(env, shards.text) as console:
+        expect_equal(console.get("/browse/keyspaces")["keyspaces"][0]["keys"], 1000020)
+        for path in "prefix=", "prefix=user:", "match=*absent*":
+            began = time.monotonic()
+            console.get("/browse/keys?" + path)
+            seconds = time.monotonic() - began
+            print(f"# {path}: {seconds:.3f} s")
+            expect(seconds < 1, "a page within a second", path, seconds)
 
 
 @case(timeout=120)
@@ -103,43 +267,6 @@ def the_proxy_reaches_every_shard_and_starts_without_shard_0(env: Environment) -
                response)
         shards.servers[0].start()
         wait_until(lambda: console.request("/shard/0/browse/keys").status == 200, WAIT_S, "shard 0")
-
-
-@case(timeout=400)
-def chromium_switches_between_shards_and_edits_their_keys(env: Environment) -> None:
-    shards = started(env, 3)
-    key = shards.key_of(1)
-    renamed = f"{{{key}}}:renamed"
-    with console_with(env, "--cluster", shards.text, "--port", "0") as console, \
-            opened(env, console.link, may_fail=True) as browser:
-        page = Editor(browser, console.origin)
-        page.wait("#shards", "3 keys and")
-        browser.open(f"{console.origin}/keys.html#db=0&key={key}")
-        page.wait("#shard-bar", "cover only shard 0")
-        page.wait("#value", "This key belongs to shard 1")
-        click_link(browser, "#value", "Open it there")
-        page.wait("#value", "value1")
-        page.edit("Rename", New=renamed)
-        expect_equal(shards.ask(1, "GET", renamed), b"value1")
-
-        browser.open(f"{console.origin}/shard/1/commands.html")
-        page.wait("#shard-bar", "cover only shard 1")
-        browser.wait("return document.activeElement.tagName === 'TEXTAREA'", seconds=WAIT_S)
-        browser.press(*f"GET {shards.key_of(0)}", ENTER)
-        page.wait("main", "value0")
-        browser.open(f"{console.origin}/search.html")
-        page.wait("#indexes", "FT.CREATE")
-
-        shards.servers[0].kill()
-        browser.open(console.origin)
-        click_link(browser, "#shard-bar", "Shard 2")
-        page.wait("#health", "The keys of shard 0 are unavailable")
-
-        browser.open(f"http://{shards.servers[2].http_address}/")
-        page.wait("#shards", "in 2 of 3 shards")
-        take_pictures(env, browser, "shards")
-        click_link(browser, "#shard-bar", "Shard 1")
-        page.wait("#source", "in shard 1")
 
 
 if __name__ == "__main__":

@@ -1,7 +1,6 @@
 #include "console/browse/admission.h"
 
 #include "base/fixed_text.h"
-#include "base/number.h"
 #include "base/protobuf.h"
 #include "base/secret.h"
 #include "console/browse/ticket.h"
@@ -10,7 +9,6 @@
 #include "server/connections/front.h"
 #include "server/http_port/http_host.h"
 #include "server/logins/login_native.h"
-#include "shards/shards.h"
 #include "wire/http/http_request.h"
 
 #define OPTION_REMEDY                                                                              \
@@ -18,6 +16,9 @@
     "the HTTP port"
 #define TICKET_REMEDY                                                                              \
     "open this page on localhost and enter the ticket from `kvapp client kv.ticket`. "
+
+const char admission_etcd_shard_sentence[] =
+    "etcd's users and edits need a server of shard 0: open its console, or use `kvapp console`";
 
 /* ---- where a request comes from ---- */
 
@@ -83,31 +84,12 @@ static const char *why_password_is_not_enough(const struct front *front)
            "reach it: " TICKET_REMEDY OPTION_REMEDY;
 }
 
-/* A page names the shard that it shows. A load balancer in front of several shards would otherwise
- * mix their keys in one listing. */
-static bool is_for_this_shard(const struct shards *shards, const struct http_request *request)
-{
-    struct buf text = {0};
-    uint64_t number = 0;
-    const bool matches =
-        !shards->is_sharded || !http_query_find(request->browse_login, "shard", &text) ||
-        (number_parse_digits(buf_slice(&text), &number) && number == shards->number);
-    buf_done(&text);
-    return matches;
-}
-
 bool admission_check(const struct client_connection *connection, const struct http_request *request,
                      struct http_refusal *ret_refusal)
 {
     const struct front *front = connection->front;
     if (front->options->http_browse == KVAPP_BROWSE_OFF) {
         return http_refuse(403, "the key browser is disabled by --http-browse off", ret_refusal);
-    }
-    if (!is_for_this_shard(front->shards, request)) {
-        return http_refuse(421,
-                           "this request has reached another shard than the page shows: "
-                           "give each shard its own address in the proxy, or use `kvapp console`",
-                           ret_refusal);
     }
     const enum ticket_state ticket = ticket_of(connection, request);
     if (is_trusted_as_client(connection) || ticket == TICKET_VALID) {
@@ -261,6 +243,12 @@ static void take_tunnel_login(const struct viewer *viewer, const struct http_req
     given->name = name;
     given->password = password;
     given->is_given = true;
+}
+
+void admission_adopt_guest(struct viewer *viewer, const struct map *map)
+{
+    viewer_begin(viewer, map);
+    set_name(viewer, slice_of_string(viewer->connection->user));
 }
 
 bool admission_log_in(struct viewer *viewer, const struct map *map,

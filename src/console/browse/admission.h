@@ -46,4 +46,10 @@ bool admission_check(const struct client_connection *connection, const struct ht
 bool admission_log_in(struct viewer *viewer, const struct map *map,
                       const struct http_request *request, struct http_refusal *ret_refusal);
 
+/* Replaces admission_log_in for a guest, whose ACL user another server has logged in. */
+void admission_adopt_guest(struct viewer *viewer, const struct map *map);
+
+/* The refusal at a server of another shard than 0. */
+extern const char admission_etcd_shard_sentence[];
+
 #endif

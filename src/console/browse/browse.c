@@ -4,7 +4,8 @@
  *     admission ─► linearizable read ─► login ─► step ─► step ... ─► audit record, response
  *
  * The read comes before the login, so that passwords and permissions are as fresh as the keys.
- * Steps keep no pointer into the map, and wait while a command is suspended.
+ * Steps keep no pointer into the map, and wait while a command is suspended. With shards, the steps
+ * run where the keys are (gather.h), in a `struct browse` of a guest.
  *
  * Most routes read the map directly, because commands cannot skip or count a prefix, and new
  * commands for that would need a feature level. So each route must name the command whose
@@ -19,7 +20,7 @@
 #include "base/number.h"
 #include "cluster/interface/migration.h"
 #include "console/browse/admission.h"
-#include "console/browse/query.h"
+#include "console/browse/gather.h"
 #include "console/browse/ticket.h"
 #include "console/pages/pages.h"
 #include "search/fan_out/fan_out.h"
@@ -28,6 +29,7 @@
 #include "server/connections/scan_pace.h"
 #include "server/http_port/http_pages.h"
 #include "server/logins/login.h"
+#include "shards/proxy/inquiry.h"
 #include "store/kv/memory_scan.h"
 #include "wire/http/http_request.h"
 
@@ -52,21 +54,22 @@ struct browse {
 static const struct route {
     const char *name;
     route_function *for_redis;
-    route_function *for_etcd; /* NULL: none */
-    bool is_audited;          /* It returns names or values of keys. */
+    route_function *for_etcd;    /* NULL: none */
+    const struct spread *spread; /* NULL: every shard has the same response */
+    bool is_audited;             /* It returns names or values of keys. */
     bool reads_indexes;
     bool needs_no_leader; /* It reads no keys, so the users that this server knows suffice. */
 } routes[] = {
-    {"keyspaces", route_keyspaces, route_keyspaces, .is_audited = false},
+    {"keyspaces", route_keyspaces, route_keyspaces, &spread_of_keyspaces, .is_audited = false},
     {"permissions", route_permissions, route_permissions, .is_audited = false},
-    {"keys", route_keys, route_keys, .is_audited = true},
-    {"memory", route_memory, route_memory, .is_audited = true},
-    {"value", route_value, route_etcd_value, .is_audited = true},
-    {"groups", route_groups, NULL, .is_audited = true},
-    {"pending", route_pending, NULL, .is_audited = true},
-    {"document", route_document, NULL, .is_audited = true},
-    {"indexes", route_indexes, .reads_indexes = true},
-    {"index", route_index, .is_audited = true, .reads_indexes = true},
+    {"keys", route_keys, route_keys, &spread_of_keys, .is_audited = true},
+    {"memory", route_memory, route_memory, &spread_of_memory, .is_audited = true},
+    {"value", route_value, route_etcd_value, &spread_of_key, .is_audited = true},
+    {"groups", route_groups, NULL, &spread_of_key, .is_audited = true},
+    {"pending", route_pending, NULL, &spread_of_key, .is_audited = true},
+    {"document", route_document, NULL, &spread_of_key, .is_audited = true},
+    {"indexes", route_indexes, NULL, &spread_of_indexes, .reads_indexes = true},
+    {"index", route_index, NULL, &spread_of_index, .is_audited = true, .reads_indexes = true},
     {"search", route_search, .is_audited = true, .reads_indexes = true},
     {"commands", route_commands, .needs_no_leader = true},
 };
@@ -76,7 +79,7 @@ const char *const parameter_names[PARAMETERS] = {
     [PARAMETER_MATCH] = "match", [PARAMETER_GROUP] = "group", [PARAMETER_ITEM] = "item",
     [PARAMETER_FIELD] = "field", [PARAMETER_FROM] = "from",   [PARAMETER_ORDER] = "order",
     [PARAMETER_TYPE] = "type",   [PARAMETER_PATH] = "path",   [PARAMETER_INDEX] = "index",
-    [PARAMETER_QUERY] = "query", [PARAMETER_COUNT] = "count",
+    [PARAMETER_QUERY] = "query", [PARAMETER_COUNT] = "count", [PARAMETER_PARTIAL] = "partial",
 };
 
 const char browse_script_sentence[] =
@@ -85,16 +88,20 @@ const char browse_script_sentence[] =
 static const char path_prefix[] = "/browse/";
 static const char access_path[] = "/browse/access";
 
-static const struct route *find_route(struct slice path)
+static const struct route *route_named(struct slice name)
 {
-    const size_t size = strlen(path_prefix);
     for (size_t i = 0; i < sizeof routes / sizeof routes[0]; i++) {
-        if (slice_has_prefix(path, slice_of(path_prefix, size)) &&
-            slice_equal(slice_after(path, size), slice_of_string(routes[i].name))) {
+        if (slice_equal(name, slice_of_string(routes[i].name))) {
             return &routes[i];
         }
     }
     return NULL;
+}
+
+static const struct route *find_route(struct slice path)
+{
+    const struct slice prefix = slice_of_string(path_prefix);
+    return slice_has_prefix(path, prefix) ? route_named(slice_after(path, prefix.size)) : NULL;
 }
 
 bool browse_has_path(struct slice path)
@@ -200,17 +207,10 @@ static enum route_step submit_call(struct browse *browse)
 
 /* ---- the phases ---- */
 
-/* Returns false if the query has failed. */
-static bool take_parameters(struct browse *browse, struct slice text)
+/* These return false if the query has failed. */
+static bool take_keyspace(struct browse *browse)
 {
     struct query *query = &browse->query;
-    for (size_t i = 0; i < PARAMETERS; i++) {
-        (void)http_query_find(text, parameter_names[i], &query->parameters[i]);
-        if (query->parameters[i].size > KEY_SIZE_MAX) {
-            reply_fail(query, 400, "a parameter exceeds the maximum key size");
-            return false;
-        }
-    }
     const struct slice db = query_text(query, PARAMETER_DB);
     uint64_t number = 0;
     query->viewer.is_etcd = slice_is_word(db, "etcd") && browse->route->for_etcd != NULL;
@@ -223,6 +223,27 @@ static bool take_parameters(struct browse *browse, struct slice text)
     }
     query->viewer.database = (unsigned)number;
     return true;
+}
+
+static bool take_parameters(struct browse *browse, struct slice text)
+{
+    struct query *query = &browse->query;
+    for (size_t i = 0; i < PARAMETERS; i++) {
+        (void)http_query_find(text, parameter_names[i], &query->parameters[i]);
+        if (query->parameters[i].size > KEY_SIZE_MAX) {
+            reply_fail(query, 400, "a parameter exceeds the maximum key size");
+            return false;
+        }
+    }
+    return take_keyspace(browse);
+}
+
+static void begin_query(struct browse *browse)
+{
+    browse->query =
+        (struct query){.page_factor = 1, .status = 200, .viewer.connection = browse->connection};
+    buf_put_u8(&browse->query.out, '{');
+    browse->deadline_us = io_now_us(browse->connection->front->io) + PATIENCE_US;
 }
 
 static bool is_available(const struct front *front, const struct http_request *request,
@@ -246,8 +267,7 @@ static bool begin(struct browse *browse, const struct http_request *request)
     struct front *front = connection->front;
     struct query *query = &browse->query;
     struct http_refusal refusal;
-    *query = (struct query){.page_factor = 1, .status = 200, .viewer.connection = connection};
-    buf_put_u8(&query->out, '{');
+    begin_query(browse);
     browse->route = find_route(request->path);
     if (!is_available(front, request, &refusal) ||
         (browse->route != NULL && !admission_check(connection, request, &refusal))) {
@@ -262,7 +282,6 @@ static bool begin(struct browse *browse, const struct http_request *request)
         return false;
     }
     browse->phase = browse->route->needs_no_leader ? PHASE_LOGIN : PHASE_READING;
-    browse->deadline_us = io_now_us(front->io) + PATIENCE_US;
     if (browse->phase == PHASE_READING) {
         connection->waiting++;
         submit_barrier(&connection->caller, ++browse->read_id, true);
@@ -296,17 +315,15 @@ static bool may_enter(struct query *query)
     return true;
 }
 
-/* Whether this shard has what the route reads. If not, fails the query. */
-static bool is_in_shard(const struct route *route, struct query *query)
+/* Whether this shard serves the route to this viewer. If not, fails the query. */
+static bool is_served(const struct route *route, struct query *query)
 {
-    const struct shards *shards = query->viewer.connection->front->shards;
-    if (!shards->is_sharded || route->needs_no_leader) {
-        return true;
-    }
-    if (shards->obstacle != NULL) {
+    const struct client_connection *connection = query->viewer.connection;
+    const struct shards *shards = connection->front->shards;
+    if (shards->obstacle != NULL && !route->needs_no_leader) {
         reply_fail(query, 503, shards->obstacle);
-    } else if (shards->number != 0 && (query->viewer.is_etcd || query->viewer.database != 0)) {
-        reply_fail(query, 421, "this keyspace belongs to shard 0");
+    } else if (query->viewer.has_etcd_login && (connection->is_guest || shards->number != 0)) {
+        reply_fail(query, 421, admission_etcd_shard_sentence);
     }
     return query->status == 200;
 }
@@ -322,6 +339,38 @@ static bool is_whole(const struct route *route, struct query *query)
     return query->status == 200;
 }
 
+static enum route_step gather(struct browse *browse)
+{
+    struct query *query = &browse->query;
+    if (gather_step(query, browse->route->name, browse->route->spread, &browse->timer) ==
+        ROUTE_DONE) {
+        return ROUTE_DONE;
+    }
+    browse->deadline_us = query->gathering.deadline_us;
+    return wait_until(browse, browse->deadline_us);
+}
+
+static enum route_step run_route(struct browse *browse)
+{
+    struct front *front = browse->connection->front;
+    struct query *query = &browse->query;
+    const struct route *route = browse->route;
+    route_refresh(front->shards); /* The first split may have been applied in this turn. */
+    if (!is_served(route, query) || !may_enter(query) || !is_whole(route, query)) {
+        return ROUTE_DONE;
+    }
+    if (!browse->connection->is_guest && gather_is_needed(query, route->spread)) {
+        return gather(browse);
+    }
+    const enum route_step next =
+        (query->viewer.is_etcd ? route->for_etcd : route->for_redis)(query);
+    if (next != ROUTE_AGAIN) {
+        return next == ROUTE_CALL ? submit_call(browse) : ROUTE_DONE;
+    }
+    return wait_until(browse, io_now_us(front->io) + scan_pace_pause_us(&browse->pace, front));
+}
+
+/* `request` is NULL for a guest. */
 static enum route_step step(struct browse *browse, const struct http_request *request)
 {
     struct front *front = browse->connection->front;
@@ -347,8 +396,13 @@ static enum route_step step(struct browse *browse, const struct http_request *re
                                     : old_rules_sentence);
     }
     struct http_refusal refusal;
-    if (browse->phase == PHASE_LOGIN &&
-        !admission_log_in(&query->viewer, query->map, request, &refusal)) {
+    if (request == NULL && browse->connection->ended) {
+        return reply_fail(query, 503, "the user has been deleted");
+    }
+    if (browse->phase == PHASE_LOGIN && request == NULL) {
+        admission_adopt_guest(&query->viewer, query->map);
+    } else if (browse->phase == PHASE_LOGIN &&
+               !admission_log_in(&query->viewer, query->map, request, &refusal)) {
         return refusal.status == 0 ? wait_until(browse, browse->connection->login_due_ms * 1000)
                                    : reply_fail(query, refusal.status, refusal.sentence);
     }
@@ -358,15 +412,7 @@ static enum route_step step(struct browse *browse, const struct http_request *re
     if (!viewer_refresh(&query->viewer, query->map)) {
         return reply_fail(query, 503, "permissions changed during the request; try again");
     }
-    route_function *run =
-        query->viewer.is_etcd ? browse->route->for_etcd : browse->route->for_redis;
-    const bool may_run =
-        is_in_shard(browse->route, query) && may_enter(query) && is_whole(browse->route, query);
-    const enum route_step next = may_run ? run(query) : ROUTE_DONE;
-    if (next != ROUTE_AGAIN) {
-        return next == ROUTE_CALL ? submit_call(browse) : ROUTE_DONE;
-    }
-    return wait_until(browse, io_now_us(front->io) + scan_pace_pause_us(&browse->pace, front));
+    return run_route(browse);
 }
 
 static void forget_query(struct query *query)
@@ -375,6 +421,7 @@ static void forget_query(struct query *query)
         buf_done(&query->parameters[i]);
     }
     buf_done(&query->scan.position);
+    inquiry_free(query->gathering.inquiry);
     glob_free(query->scan.glob);
     memory_scan_free(query->memory_scan);
     buf_done(&query->call.command);
@@ -431,3 +478,37 @@ void browse_free(struct browse *browse)
         free(browse);
     }
 }
+
+/* ---- the part of another server's request ---- */
+
+static void *begin_part(struct client_connection *guest, struct slice question)
+{
+    struct browse *browse = browse_new(guest);
+    begin_query(browse);
+    browse->route = route_named(gather_take_question(&browse->query, question));
+    browse->phase = PHASE_LOGIN;
+    if (browse->route == NULL || browse->route->spread == NULL) {
+        reply_fail(&browse->query, 503, "its leader does not know this route");
+    } else {
+        (void)take_keyspace(browse);
+    }
+    return browse;
+}
+
+static bool step_part(void *state, struct buf *reply)
+{
+    struct browse *browse = state;
+    if (browse_is_waiting(browse) ||
+        (browse->query.status == 200 && step(browse, NULL) == ROUTE_AGAIN)) {
+        return false;
+    }
+    gather_put_reply(&browse->query, reply);
+    return true;
+}
+
+static void end_part(void *state)
+{
+    browse_free(state);
+}
+
+const struct inquiry_handler browse_inquiry_handler = {begin_part, step_part, end_part};

@@ -41,4 +41,7 @@ bool browse_is_waiting(const struct browse *browse);
 void browse_on_result(struct browse *browse, const struct request *request,
                       const struct result *result);
 
+/* Runs a route for a server of another shard. */
+extern const struct inquiry_handler browse_inquiry_handler;
+
 #endif

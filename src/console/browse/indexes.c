@@ -1,7 +1,8 @@
 /* Search indexes: their list, and the definition of one. A user sees only the indexes on which
- * FT.INFO would succeed. The figures are those of this server. */
+ * FT.INFO would succeed. The figures are those of one server of each shard. */
+#include "base/amounts.h"
 #include "base/json.h"
-#include "console/browse/query.h"
+#include "console/browse/gather.h"
 #include "search/index_access.h"
 #include "search/state/definitions/catalog.h"
 #include "server/connections/front.h"
@@ -164,3 +165,75 @@ enum route_step route_index(struct query *query)
     put_synonyms(query, &index, out);
     return ROUTE_DONE;
 }
+
+/* ---- shards, which have the same definitions ---- */
+
+/* Returns the worst state. A shard that lacks the index is about to build it. */
+static const char *merge_states(const struct responses *indexes)
+{
+    static const char *const states[] = {"\"ready\"", "\"linking\"", "\"scanning\"",
+                                         "\"quarantined\"", "\"out_of_memory\""};
+    enum { SCANNING = 2, STATES = sizeof states / sizeof states[0] };
+    size_t worst = 0;
+    for (size_t i = 0; i < indexes->count; i++) {
+        const size_t state =
+            slice_find_word(response_member(indexes->at[i], "state"), states, STATES);
+        worst = larger(worst, state < STATES ? state : SCANNING);
+    }
+    return states[worst];
+}
+
+static void merge_index(struct query *query, const struct responses *indexes)
+{
+    static const char *const sums[] = {"documents", "bytes", "invalid_keys"};
+    struct buf *out = &query->out;
+    struct slice shown = indexes->at[0];
+    uint64_t percent = 100;
+    for (size_t i = 0; i < indexes->count; i++) {
+        percent = least(percent, response_number(indexes->at[i], "percent"));
+        shown = response_member(indexes->at[i], "invalid_key").size > 0 ? indexes->at[i] : shown;
+    }
+    response_copy(shown, "state percent documents bytes invalid_keys", out);
+    json_put_name(out, "state");
+    buf_print(out, "%s", merge_states(indexes));
+    json_put_number(out, "percent", percent);
+    for (size_t name = 0; name < sizeof sums / sizeof sums[0]; name++) {
+        uint64_t sum = 0;
+        for (size_t i = 0; i < indexes->count; i++) {
+            sum += response_number(indexes->at[i], sums[name]);
+        }
+        json_put_number(out, sums[name], sum);
+    }
+}
+
+/* Returns an empty slice if the list lacks the index. */
+static struct slice find_listed(struct slice response, struct slice name)
+{
+    for (struct slice rest = response_elements(response, "indexes"); rest.size > 0;) {
+        const struct slice index = response_take_element(&rest);
+        if (slice_equal(response_member(index, "name"), name)) {
+            return index;
+        }
+    }
+    return slice_of(NULL, 0);
+}
+
+static void merge_indexes(struct query *query, const struct responses *responses)
+{
+    response_copy(responses->at[0], "indexes", &query->out);
+    json_begin_array(&query->out, "indexes");
+    for (struct slice rest = response_elements(responses->at[0], "indexes"); rest.size > 0;) {
+        struct responses indexes = {.at = {response_take_element(&rest)},
+                                    .count = responses->count};
+        for (size_t i = 1; i < indexes.count; i++) {
+            indexes.at[i] = find_listed(responses->at[i], response_member(indexes.at[0], "name"));
+        }
+        json_next_object(&query->out);
+        merge_index(query, &indexes);
+        buf_put_u8(&query->out, '}');
+    }
+    buf_put_u8(&query->out, ']');
+}
+
+const struct spread spread_of_indexes = {.merge = merge_indexes};
+const struct spread spread_of_index = {.merge = merge_index};

@@ -16,6 +16,12 @@
 
 enum { LISTED_KEYS_MAX = 1000 }; /* on a page, if the request asks for more than usual */
 
+/* After a split, a database's tree still has the moved keys until they are swept. */
+static bool has_exact_counts(const struct query *query, bool is_etcd, unsigned database)
+{
+    return is_etcd || database != 0 || !query->map->shard.has_foreign_keys;
+}
+
 /* ---- keyspaces ---- */
 
 static void put_keyspace(struct buf *out, const char *name, bool may_count,
@@ -41,7 +47,7 @@ static void put_databases(struct query *query)
         if (viewer_may_select(&viewer, i) && (i == 0 || !is_empty)) {
             char name[12];
             (void)snprintf(name, sizeof name, "%u", i);
-            put_keyspace(&query->out, name, may_count, items);
+            put_keyspace(&query->out, name, may_count && has_exact_counts(query, false, i), items);
         }
     }
 }
@@ -86,6 +92,7 @@ struct walk {
     const struct items *items;
     struct slice prefix; /* of all keys that it visits */
     bool sees_all;
+    bool has_exact_counts;
     struct elements_place place;
     struct buf bound; /* scratch space */
 };
@@ -103,10 +110,14 @@ static bool is_separator(uint8_t byte)
     return byte == ':' || byte == '/';
 }
 
-/* Returns the folder of a key below the prefix, or an empty slice. */
-static struct slice folder_of(struct slice key, size_t prefix_size)
+/* Returns the folder of a key below the prefix, or an empty slice. The tree cannot count a folder's
+ * keys by type, so a filtered list is flat. */
+static struct slice folder_of(const struct query *query, struct slice key)
 {
-    for (size_t i = prefix_size; i < key.size; i++) {
+    const bool is_tree = query_text(query, PARAMETER_MATCH).size == 0 &&
+                         query_text(query, PARAMETER_TYPE).size == 0 &&
+                         query_text(query, PARAMETER_KEY).size == 0;
+    for (size_t i = query_text(query, PARAMETER_PREFIX).size; is_tree && i < key.size; i++) {
         if (is_separator(key.data[i])) {
             return slice_of(key.data, i + 1);
         }
@@ -114,11 +125,16 @@ static struct slice folder_of(struct slice key, size_t prefix_size)
     return slice_of(NULL, 0);
 }
 
-/* Returns the deepest folder that has both keys, which share a folder. */
-static struct slice common_folder(struct slice first, struct slice last)
+struct slice key_list_group(const struct query *query, struct slice key)
+{
+    const struct slice folder = folder_of(query, key);
+    return folder.size > 0 ? folder : key;
+}
+
+struct slice key_list_common_folder(struct slice first, struct slice last)
 {
     size_t size = common_prefix_size(first, last);
-    while (!is_separator(first.data[size - 1])) {
+    while (size > 0 && !is_separator(first.data[size - 1])) {
         size--;
     }
     return slice_of(first.data, size);
@@ -141,7 +157,8 @@ static void put_folder(struct walk *walk, struct slice folder, const struct item
     struct query *query = walk->query;
     const uint64_t end = rank_after(walk, folder);
     const uint64_t count = end - items_rank(walk->items, first->key);
-    if (!walk->sees_all && !viewer_may_read_all(&query->viewer, folder)) {
+    if (!walk->has_exact_counts ||
+        (!walk->sees_all && !viewer_may_read_all(&query->viewer, folder))) {
         reply_put_escaped(&query->out, "prefix", folder);
     } else if (count == 1) {
         put_key(query, first);
@@ -149,7 +166,7 @@ static void put_folder(struct walk *walk, struct slice folder, const struct item
         struct item room;
         elements_seek(&walk->items->elements, end - 1, &walk->place);
         const struct item *last = items_at(walk->items, &walk->place, &room);
-        reply_put_escaped(&query->out, "prefix", common_folder(first->key, last->key));
+        reply_put_escaped(&query->out, "prefix", key_list_common_folder(first->key, last->key));
         json_put_number(&query->out, "keys", count);
     }
     elements_seek(&walk->items->elements, end, &walk->place);
@@ -170,10 +187,7 @@ static bool visit(struct walk *walk, const struct item *item)
         !has_wanted_type(query, item) || (glob != NULL && !glob_fits(glob, item->key))) {
         return false;
     }
-    /* The tree cannot count a folder's keys by type, so a filtered list is flat. */
-    const bool is_tree = glob == NULL && query_text(query, PARAMETER_TYPE).size == 0;
-    const struct slice folder =
-        is_tree ? folder_of(item->key, walk->prefix.size) : slice_of(NULL, 0);
+    const struct slice folder = folder_of(query, item->key);
     json_next_object(&query->out);
     if (folder.size > 0) {
         put_folder(walk, folder, item);
@@ -204,7 +218,7 @@ static enum route_step finish(struct walk *walk, const struct item *next)
     if (next != NULL) {
         reply_put_escaped(out, "next", slice_after(next->key, walk->prefix.size));
     }
-    if (walk->sees_all) {
+    if (walk->sees_all && walk->has_exact_counts) {
         const uint64_t first = items_rank(walk->items, walk->prefix);
         const uint64_t end = rank_after(walk, walk->prefix);
         json_put_number(out, "total", end - first);
@@ -284,13 +298,25 @@ static bool needs_type(struct query *query)
     return false;
 }
 
-enum route_step route_keys(struct query *query)
+bool key_list_take_count(struct query *query)
 {
     uint64_t count;
-    if (!needs_type(query) || !reply_needs_number(query, PARAMETER_COUNT, 0, &count)) {
+    const bool is_valid = reply_needs_number(query, PARAMETER_COUNT, 0, &count);
+    query->page_factor = larger(1, least(count, LISTED_KEYS_MAX) / PAGE_ITEMS_MAX);
+    return is_valid;
+}
+
+struct slice key_list_prefix(const struct query *query)
+{
+    const struct slice match = query_text(query, PARAMETER_MATCH);
+    return match.size > 0 ? glob_prefix(match) : query_text(query, PARAMETER_PREFIX);
+}
+
+enum route_step route_keys(struct query *query)
+{
+    if (!needs_type(query) || !key_list_take_count(query)) {
         return ROUTE_DONE;
     }
-    query->page_factor = larger(1, least(count, LISTED_KEYS_MAX) / PAGE_ITEMS_MAX);
     if (query_text(query, PARAMETER_KEY).size > 0) {
         return list_one(query, query_text(query, PARAMETER_KEY));
     }
@@ -299,7 +325,8 @@ enum route_step route_keys(struct query *query)
         .query = query,
         .items = query->viewer.is_etcd ? etcd_current_keys(query->map)
                                        : map_items(query->map, query->viewer.database),
-        .prefix = match.size > 0 ? glob_prefix(match) : query_text(query, PARAMETER_PREFIX),
+        .prefix = key_list_prefix(query),
+        .has_exact_counts = has_exact_counts(query, query->viewer.is_etcd, query->viewer.database),
     };
     if (match.size > 0 && query_text(query, PARAMETER_PREFIX).size > 0) {
         return reply_fail(query, 400, "prefix and match cannot be used together");

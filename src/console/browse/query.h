@@ -30,6 +30,7 @@ enum parameter {
     PARAMETER_TYPE,
     PARAMETER_PATH,
     PARAMETER_COUNT,
+    PARAMETER_PARTIAL,
     PARAMETERS,
 };
 
@@ -67,6 +68,14 @@ struct index_search {
     struct buf vector; /* whose neighbors are wanted, or empty */
 };
 
+/* The other shards' work on the query: gather.h. */
+struct gathering {
+    struct inquiry *inquiry; /* NULL: none was asked */
+    unsigned shards;         /* those that were asked, as bits */
+    unsigned shard_count;    /* of the directory at that time */
+    uint64_t deadline_us;
+};
+
 struct query {
     struct buf parameters[PARAMETERS];
     struct viewer viewer;
@@ -76,6 +85,7 @@ struct query {
     struct memory_scan *memory_scan; /* NULL before the first step of route_memory */
     struct route_call call;
     struct index_search search;
+    struct gathering gathering;
     size_t page_factor; /* The page may be this many times as large as usual. */
     int status;
     struct buf out; /* a JSON object that is still open; with an error status, a sentence */
@@ -94,6 +104,14 @@ typedef enum route_step route_function(struct query *query);
 /* key_list.c */
 enum route_step route_keyspaces(struct query *query);
 enum route_step route_keys(struct query *query);
+/* Sets the size of the page. Returns false, and fails the query, if `count` is malformed. */
+bool key_list_take_count(struct query *query);
+/* Returns the prefix of all keys that the query lists. */
+struct slice key_list_prefix(const struct query *query);
+/* Returns the folder that stands for a key in the listing, or else that key. */
+struct slice key_list_group(const struct query *query, struct slice key);
+/* Returns the deepest folder that has both keys, which share a folder. */
+struct slice key_list_common_folder(struct slice first, struct slice last);
 
 /* memory.c */
 enum route_step route_memory(struct query *query);

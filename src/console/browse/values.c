@@ -11,10 +11,8 @@
 #include "base/hash.h"
 #include "base/json.h"
 #include "base/number.h"
-#include "base/slots.h"
 #include "console/browse/query.h"
 #include "server/connections/front.h"
-#include "shards/shards.h"
 #include "store/values/expiry.h"
 #include "store/values/value_kind.h"
 
@@ -47,22 +45,6 @@ void values_put_facts(struct query *query, const struct item *item)
     }
 }
 
-static void explain_missing(struct query *query, struct slice key)
-{
-    const struct shards *shards = query->viewer.connection->front->shards;
-    const bool has_slot =
-        shards->directory != NULL && query->viewer.database == 0 && !key_is_local(key);
-    const unsigned owner =
-        has_slot ? shards->directory->owners[pins_slot(&shards->pins, key)] : shards->number;
-    if (owner == shards->number) {
-        reply_fail(query, 404, "this key does not exist");
-        return;
-    }
-    char sentence[64];
-    (void)snprintf(sentence, sizeof sentence, "this key belongs to shard %u", owner);
-    reply_fail(query, 421, sentence);
-}
-
 const struct item *values_find(struct query *query, struct item *room)
 {
     const struct viewer *viewer = &query->viewer;
@@ -80,7 +62,7 @@ const struct item *values_find(struct query *query, struct item *room)
         const char *command = value_kind(may_read_some ? type_of(item) : TYPE_STRING)->read_command;
         return reply_needs(query, command, key) ? item : NULL;
     }
-    explain_missing(query, key);
+    reply_fail(query, 404, "this key does not exist");
     return NULL;
 }
 

@@ -3,7 +3,7 @@
 import { batchesOf, drawSummary, findKeys, showProgress, sizeOf } from './bulk_keys.js';
 import { bulkStoreOf } from './bulk_stores.js';
 import { run } from './commands_api.js';
-import { JSON_TYPE, element, formatAmount, formatBytes, formatCount, shards } from './common.js';
+import { JSON_TYPE, element, formatAmount, formatBytes, formatCount } from './common.js';
 import { openDialog } from './dialog.js';
 import { NO_LEASE } from './edit_etcd.js';
 import { isError, throwError } from './edit_redis.js';
@@ -76,9 +76,8 @@ async function writeFile(db, keys, node, signal) {
             return;
         }
     }
-    const shard = shards.own === undefined ? '' : `shard${shards.own}-`;
     download(['[', ...lines.map((line, at) => `${at === 0 ? '' : ','}\n${line}`), '\n]\n'],
-        `kvapp-${shard}${db === 'etcd' ? db : `db${db}`}.json`);
+        `kvapp-${db === 'etcd' ? db : `db${db}`}.json`);
 }
 
 export async function exportKeys(selection) {

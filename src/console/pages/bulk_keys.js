@@ -7,7 +7,6 @@ import { ask, decode } from './keys_api.js';
 import { drawName } from './keys_bytes.js';
 import { patternOf } from './keys_list.js';
 import { quiet } from './keys_range.js';
-import { inOwnShard } from './shards.js';
 
 const KEYS_MAX = 1000 * 1000;
 const PAGE_KEYS = 1000;
@@ -51,8 +50,8 @@ export function drawSummary(keys, { type }) {
     const step = Math.max(1, (keys.length - 1) / (SAMPLE_SIZE - 1));
     const sample = Array.from({ length: Math.min(keys.length, SAMPLE_SIZE) },
         (_, at) => keys[Math.round(at * step)]);
-    return keys.length === 0 ? quiet(`No keys match${inOwnShard()}.`) : [
-        element('h3', {}, formatAmount(keys.length, 'key'), inOwnShard(),
+    return keys.length === 0 ? quiet('No keys match.') : [
+        element('h3', {}, formatAmount(keys.length, 'key'),
             type ? ` of type ${formatType(type)}` : '', ` · ${formatBytes(sizeOf(keys))}`,
             keys.length > SAMPLE_SIZE ? ', such as:' : ''),
         element('ul', { class: 'sample' },

@@ -157,7 +157,7 @@ function replaceProxyPage({ status }) {
 // The address of the page may contain a password, with which fetch fails, so the URL is made
 // without it.
 export function fetchResponse(name, { login, ...options } = {}) {
-    const fields = Object.entries({ session: sessionId(), shard: shards.own, ...login })
+    const fields = Object.entries({ session: sessionId(), ...login })
         .filter(([, value]) => value !== undefined);
     return fetch(new URL(name, location.origin + location.pathname), {
         ...options,

@@ -15,7 +15,6 @@ import { listPane, showInPane, switchPanes, valuePane } from './keys_panes.js';
 import { keyState } from './keys_rows.js';
 import { drawHeading, drawHelp, drawValue } from './keys_value.js';
 import { firstSession } from './login.js';
-import { linkToShard } from './shards.js';
 
 const PERIOD_MS = 2000;
 const TYPING_MS = 300;
@@ -68,9 +67,7 @@ function keepRunning(name, identity, load, onRefusal) {
 }
 
 function drawRefusal(refusal) {
-    const owner = /belongs to shard (\d+)$/.exec(refusal.message)?.[1];
-    return element('p', { role: 'alert', class: 'refusal warning' }, sentenceOf(refusal),
-        owner === undefined ? null : [' ', linkToShard(Number(owner), 'Open it there')]);
+    return element('p', { role: 'alert', class: 'refusal warning' }, sentenceOf(refusal));
 }
 
 // ---- the parts of the page ----
@@ -119,7 +116,7 @@ function showList() {
 }
 
 async function loadKeyspaces(db, signal) {
-    const reply = await ask('keyspaces', { db }, signal);
+    const reply = await ask('keyspaces', { db, partial: 1 }, signal);
     const { types } = overview;
     overview = reply;
     showKeyspaces();

@@ -4,7 +4,7 @@ import {
     formatType,
 } from './common.js';
 import { actionButton, permissions } from './edit_buttons.js';
-import { Refusal, ask, decode, link, listState } from './keys_api.js';
+import { Refusal, ask, decode, link, listState, unless } from './keys_api.js';
 import { decodeUtf8, drawName } from './keys_bytes.js';
 
 const ENTRIES_MIN = 100; // A page continues until it has that many, or the keys end.
@@ -114,12 +114,16 @@ function drawNoMatch({ db, search, type }, keyspaces) {
             link({ db: other.db, search }, {}, `Search in ${keyspaceName(other.db)} ›`))];
 }
 
-function drawStatus({ entries, total, visited, next, isDone }, state, keyspaces) {
+function drawStatus({ entries, total, visited, next, isDone, missing }, state, keyspaces) {
     const found = formatAmount(entries.length, 'match', 'matches');
     if (!isDone) {
         return [element('progress', total ? { max: total, value: visited } : {}),
             total ? `Searched ${formatCount(visited)} of ${formatAmount(total, 'key')}: ${found}`
-                : 'Loading…'];
+                : 'Loading…',
+            state.search ? [' ', link({ db: state.db, type: state.type }, {}, 'Cancel')] : null];
+    }
+    if (entries.length === 0 && missing?.length > 0) {
+        return 'No keys in the other shards.';
     }
     if (state.search || state.type) {
         return entries.length === 0 ? drawNoMatch(state, keyspaces)
@@ -139,6 +143,12 @@ function drawSearchNote({ refusal }, { search = '' }) {
     return isPattern(search)
         ? note('Read as a pattern and as an exact name. Escape *, ? and [ with a backslash.')
         : null;
+}
+
+function drawMissing({ missing = [] }) {
+    const names = missing.map((shard) => `shard ${shard}`).join(' and ');
+    return missing.length === 0 ? null : element('p', { role: 'alert', class: 'refusal warning' },
+        `This list is incomplete: the keys of ${names} are unavailable.`);
 }
 
 function drawToolbar({ prefix }) {
@@ -169,7 +179,7 @@ export function drawList(page, state, keyspaces) {
             ? link({ ...listState(state), start: page.next }, {}, 'Next page »') : null,
     ];
     return [drawPath(state, page.refusal !== undefined), drawToolbar(state),
-        drawSearchNote(page, state),
+        drawMissing(page), drawSearchNote(page, state),
         element('p', { class: 'quiet status number' }, drawStatus(page, state, keyspaces)),
         element('ul', {}, page.entries.map((entry) =>
             element('li', {}, drawCheckbox(entry), drawEntry(entry, state)))),
@@ -179,10 +189,16 @@ export function drawList(page, state, keyspaces) {
 // `exact` has the key whose name is the search text, if it exists. It comes first.
 async function scan({ db, prefix, search, type, start }, exact, signal, onProgress) {
     const keys = search ? { match: patternOf(search) } : { prefix };
+    const missing = new Set(); // the shards that any of the responses lacks
+    async function list(parameters) {
+        const part = await ask('keys', { db, type, partial: 1, ...parameters }, signal);
+        part.missing_shards?.forEach((shard) => missing.add(shard));
+        return part;
+    }
     let page = { entries: [], next: start, isDone: false };
     // Keys that begin with the text come next, since they are found without a scan.
     const prefixed = search && !isPattern(search)
-        ? (await ask('keys', { db, type, match: `${quote(search)}*` }, signal)).entries : [];
+        ? (await list({ match: `${quote(search)}*` })).entries : [];
     const first = [...exact, ...prefixed.filter(({ key }) => key !== exact[0]?.key)];
     const leading = new Set(first.map(({ key }) => key));
     if (first.length > 0 && start === undefined) {
@@ -190,11 +206,11 @@ async function scan({ db, prefix, search, type, start }, exact, signal, onProgre
         onProgress(page);
     }
     do {
-        const part = await ask('keys', { db, type, ...keys, from: page.next }, signal);
+        const part = await list({ ...keys, from: page.next });
         const entries = [...page.entries, ...part.entries.filter(({ key }) => !leading.has(key))];
         const next = part.next === undefined ? undefined : decode(part.next);
         const isDone = next === undefined || entries.length >= ENTRIES_MIN;
-        page = { ...part, entries, next, isDone };
+        page = { ...part, entries, next, isDone, missing: [...missing] };
         onProgress(page);
     } while (!page.isDone);
 }
@@ -202,7 +218,9 @@ async function scan({ db, prefix, search, type, start }, exact, signal, onProgre
 // Loads a page, in as many requests as that takes. Calls `onProgress` with the page so far.
 export async function loadList(state, signal, onProgress) {
     const { db, search, type } = state;
-    const exact = search ? (await ask('keys', { db, type, key: search }, signal)).entries : [];
+    // If the shard of that name is down, the scan reports it.
+    const { entries: exact = [] } = !search ? {}
+        : await unless(503, ask('keys', { db, type, key: search }, signal), () => ({}));
     try {
         await scan(state, exact, signal, onProgress);
     } catch (error) {

@@ -70,6 +70,8 @@ function drawProgress(tree) {
     return [tree.bytes === 0 ? 'No keys here. ' : null,
         scans.some(({ total }) => total === undefined)
             ? 'Only the keys that you may read are counted. ' : null,
+        scans.some(({ hasShards }) => hasShards) ? 'The total covers all shards. A prefix may ' +
+            'lack the shards in which it is small, until you open it. ' : null,
         state.db === undefined && overview.etcd_has_users
             ? 'etcd keys need an etcd login, and appear only on the etcd tab.' : null];
 }
@@ -114,7 +116,9 @@ async function showServer() {
     }
     const { limit_bytes: limit, clients_bytes: clients, indexes_bytes: indexes } = own.memory;
     const other = Math.max(own.memory_used - own.state_bytes - indexes - clients, 0);
-    show(place('server'), `Node ${own.id} uses ${formatBytes(own.memory_used)}`,
+    show(place('server'), `Node ${own.id}`,
+        cluster.shard === undefined ? null : ` of shard ${cluster.shard}`,
+        ` uses ${formatBytes(own.memory_used)}`,
         limit > 0 ? ` (limit ${formatBytes(limit)})` : null,
         `: ${formatBytes(own.state_bytes)} for data`,
         indexes > 0 ? `, ${formatBytes(indexes)} for search indexes` : null,

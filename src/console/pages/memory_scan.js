@@ -3,7 +3,7 @@
 // A node is {db, name, isKey, keys, bytes, types, children}. Its children are only the largest
 // ones, so they may add up to less than the node.
 import { becomeVisible, total } from './common.js';
-import { ask, decode } from './keys_api.js';
+import { ask, decode, unless } from './keys_api.js';
 
 const CHILDREN_MAX = 50; // The server guarantees that this many groups of a level are the largest.
 const GROUPS_MAX = 5000;
@@ -58,20 +58,25 @@ function merge(scan, response) {
     add(scan.sums, response);
     scan.scanned += response.scanned ?? 0;
     scan.total = response.total;
+    scan.hasShards = response.has_shards;
     scan.isDone = response.next === undefined;
     scan.next = scan.isDone ? undefined : decode(response.next);
 }
 
-// Continues a scan to its end, while the page is visible.
+// Continues a scan to its end, while the page is visible. After a split, it starts again.
 export async function runScan(scan, signal, onProgress) {
     while (!scan.isDone) {
         await becomeVisible();
         const { db, prefix, next: from } = scan;
-        const response = await ask('memory', { db, prefix, from }, signal);
+        const response = await unless(410, ask('memory', { db, prefix, from }, signal), () => null);
         if (signal.aborted) {
             return;
         }
-        merge(scan, response);
+        if (response === null) {
+            Object.assign(scan, newScan(db, prefix), { next: undefined });
+        } else {
+            merge(scan, response);
+        }
         onProgress();
     }
 }

@@ -35,7 +35,7 @@ function drawShard(_, number) {
 function showBar() {
     const lacksLinks = shards.all.some((_, at) => at !== shards.own && urlOfShard(at) === null);
     show(bar, shards.all.map(drawShard), element('span', { class: 'quiet' },
-        `Keys, memory and activity cover only shard ${shards.own}.`,
+        `Activity covers only shard ${shards.own}.`,
         lacksLinks ? ' To reach every shard from here, use kvapp console.' : null));
 }
 
