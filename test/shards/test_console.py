@@ -231,10 +231,13 @@ def only_users_who_have_logged_in_learn_the_addresses_of_shards(env: Environment
     shards = started(env, 2)
     first, second = shards.servers
     shards.succeed("acl", "setuser", "default", ">secret")
-    expect_equal(json.loads(fetch(second, "/session")[1])["shards"], [{}, {}])
-    session = json.loads(fetch(second, "/session", f"session={'a' * 32}&password=secret")[1])
-    expect_equal((session["shard"], session["shards"][0]),
-                 (1, {"http": f"http://{first.http_address}/", "ranges": [[0, 8191]]}))
+    session = fetch(second, "/session")[1]
+    expect(str(first.port) not in session and "http" not in session, "no address", session)
+    expect_equal(fetch(second, "/cluster")[0], 401)
+    login = f"session={'a' * 32}"
+    expect_equal(json.loads(fetch(second, "/session", login + "&password=secret")[1])["shard"], 1)
+    expect_equal(json.loads(fetch(second, "/cluster", login)[1])["shards"][0]["http"],
+                 f"http://{first.http_address}/")
 
 
 @case(timeout=120)
@@ -249,24 +252,35 @@ def links_to_a_shard_lead_to_its_proxy(env: Environment) -> None:
 
 
 @case(timeout=180)
-def the_proxy_reaches_every_shard_and_starts_without_shard_0(env: Environment) -> None:
+def the_proxy_prefers_shard_0_and_continues_without_it(env: Environment) -> None:
     shards = started(env, 3)
+
+    def await_shard(number: int) -> None:
+        wait_until(lambda: json.loads(console.request("/session").body).get("shard") == number,
+                   WAIT_S, f"a server of shard {number}")
+
     with admitted_console(env, shards.clusters[2].text) as console:
-        expect_equal(console.get("/session")["shard"], 2)
-        for number in range(3):
-            listing = console.request(f"/shard/{number}/node/1/browse/keys").body.decode()
-            expect_equal([n for n in range(3) if f'"{shards.key_of(n)}"' in listing], [number],
-                         listing)
-        expect_equal(console.request("/shard/3/cluster").status, 404)
-    shards.servers[0].kill()
+        await_shard(0)
+        for number, name in enumerate(["1", "1.1", "2.1"]):
+            expect_equal(console.get(f"/node/{name}/session")["shard"], number)
+        expect_equal(len(console.get("/node/2.1/browse/keys")["entries"]), 3)
+        expect_equal(console.request("/node/3.1/cluster").status, 404)
+        expect_equal(console.request("/node/1.1/command?etcd=kv/range", {}).status, 421)
+        shards.servers[0].kill()
+        await_shard(1)
+        expect_equal(console.run(["GET", shards.key_of(2)]), b"$6\r\nvalue2\r\n")
     with admitted_console(env, shards.text) as console:
         wait_until(lambda: [one["state"] for one in console.get("/cluster")["shards"]]
                    == ["unreachable", "ok", "ok"], WAIT_S, "the overview")
-        response = console.request("/shard/0/cluster")
-        expect(response.status == 503 and b"no member of shard 0" in response.body, "an error",
-               response)
+        wait_until(lambda: [(one["shard"], one["is_up"])
+                            for one in console.get("/proxy")["servers"]]
+                   == [(0, False), (1, True), (2, True)], WAIT_S, "the servers")
         shards.servers[0].start()
-        wait_until(lambda: console.request("/shard/0/browse/keys").status == 200, WAIT_S, "shard 0")
+        await_shard(0)
+        for server in shards.servers:
+            server.kill()
+        wait_until(lambda: b"no member of any shard" in console.request("/cluster").body, WAIT_S,
+                   "the cause")
 
 
 if __name__ == "__main__":

@@ -14,7 +14,7 @@ from typing import Any
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 
 from cluster import SMALL_SEGMENTS, Environment
-from console import admitted_console
+from console import Console, admitted_console
 from control_group import limited_binary
 from machines import Machines
 from sharded_cluster import Shards
@@ -248,6 +248,10 @@ def the_progress_of_a_snapshot_is_shown(env: Environment) -> None:
 
 # ---- after a split ----
 
+def shards_known_to(console: Console) -> set[int]:
+    return {one.get("shard") for one in console.get("/proxy")["servers"]}
+
+
 @case(timeout=60)
 def tools_find_the_shards_that_are_not_listed(env: Environment) -> None:
     shards = Shards(env, 0).start()
@@ -257,9 +261,10 @@ def tools_find_the_shards_that_are_not_listed(env: Environment) -> None:
         expect_equal(console.request("/").status, 200)
         shards.split(1)
         fill(shards, KEYS)
-        wait_until(lambda: console.get("/proxy").get("shard_count") == 3, 10, "the console knows")
-        wait_until(lambda: console.request(f"/shard/2/browse/value?key={shards.key_of(2)}").status
-                   == 200, 10, "the console reaches the newest shard")
+        wait_until(lambda: shards_known_to(console) == {0, 1, 2}, 10, "the console knows")
+        path = f"/node/2.201/browse/value?key={shards.key_of(2)}"
+        wait_until(lambda: console.request(path).status == 200, 10,
+                   "the console reaches the newest shard")
 
     def client(lists: str, *words: str) -> Any:
         return json.loads(env.run("client", "--cluster", lists, "--json", *words).stdout)
@@ -274,7 +279,7 @@ def tools_find_the_shards_that_are_not_listed(env: Environment) -> None:
         expect_equal(client(lists, "get", shards.key_of(2))["value"], "v")
         expect_equal(len(client(lists, "shard", "assemble")["shards"]), 3)
     with admitted_console(env, old_lists[0]) as console:
-        expect_equal(console.get("/proxy")["shard_count"], 3)
+        expect_equal(shards_known_to(console), {0, 1, 2})
     shards.clusters[0].stop()
     expect_equal([one["state"] for one in client(old_lists[0], "shard", "list")["shards"]],
                  ["unreachable", "serving", "serving"])

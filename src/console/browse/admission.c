@@ -18,7 +18,8 @@
     "open this page on localhost and enter the ticket from `kvapp client kv.ticket`. "
 
 const char admission_etcd_shard_sentence[] =
-    "etcd's users and edits need a server of shard 0: open its console, or use `kvapp console`";
+    "etcd's users and edits need a server of shard 0, and this one belongs to another shard. "
+    "`kvapp console` uses shard 0 while that is available";
 
 /* ---- where a request comes from ---- */
 

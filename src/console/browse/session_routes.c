@@ -229,9 +229,7 @@ static void put_session(const struct client_connection *connection, struct conso
         json_put_text(out, "etcd_user", session->etcd.name);
     }
     json_put_bool(out, "has_ticket", session != NULL && session->has_ticket);
-    http_shards_put_session(
-        front, !login_is_missing(connection) || console_session_account(front, session) != NULL,
-        out);
+    http_shards_put_session(front, out);
     buf_print(out, "}\n");
 }
 

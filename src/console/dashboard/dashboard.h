@@ -41,9 +41,8 @@ void http_activity_write(const struct client_connection *connection, struct buf 
 /* For /cluster: appends `shard`, and `shards` with the condition of each. */
 void http_shards_put_overview(const struct front *front, struct buf *out);
 
-/* For /session: appends `shard`, and `shards`. Those have their consoles and slots only if the
- * reader `may_see_addresses`. */
-void http_shards_put_session(const struct front *front, bool may_see_addresses, struct buf *out);
+/* For /session: appends `shard` and `shard_count`. */
+void http_shards_put_session(const struct front *front, struct buf *out);
 
 /* ---- panels.c ---- */
 

@@ -5,21 +5,6 @@
 #include "server/connections/front.h"
 #include "shards/overview.h"
 
-/* Returns the number of shards, which is 0 until this one is assembled. */
-static size_t begin_list(const struct shards *shards, struct buf *out)
-{
-    json_put_number(out, "shard", shards->number);
-    json_begin_array(out, "shards");
-    return shards->directory == NULL ? 0 : shards->directory->count;
-}
-
-static void put_console(const struct shard_status *status, struct buf *out)
-{
-    if (status->console[0] != '\0') {
-        json_put_text(out, "http", status->console);
-    }
-}
-
 static void put_figures(const struct shard_overview *overview, struct buf *out)
 {
     const struct shard_status *status = &overview->view.status;
@@ -44,7 +29,9 @@ void http_shards_put_overview(const struct front *front, struct buf *out)
         return;
     }
     unsigned slots[SHARDS_MAX] = {0};
-    const size_t count = begin_list(shards, out);
+    const size_t count = shards->directory == NULL ? 0 : shards->directory->count;
+    json_put_number(out, "shard", shards->number);
+    json_begin_array(out, "shards");
     if (count > 0) {
         shards_count_slots(shards, slots);
     }
@@ -52,10 +39,13 @@ void http_shards_put_overview(const struct front *front, struct buf *out)
         const struct shard_overview overview = shards_overview(shards, shard);
         json_next_object(out);
         json_put_text(out, "state", shard_condition_name(overview.state));
+        json_put_number(out, "id", overview.view.primary->id);
         json_put_text(out, "address", overview.view.primary->address);
         json_put_number(out, "slots", slots[shard]);
         json_put_number(out, "members", shards->directory->rows[shard].member_count);
-        put_console(&overview.view.status, out);
+        if (overview.view.status.console[0] != '\0') {
+            json_put_text(out, "http", overview.view.status.console);
+        }
         if (overview.view.is_linked) {
             put_figures(&overview, out);
         }
@@ -64,34 +54,12 @@ void http_shards_put_overview(const struct front *front, struct buf *out)
     buf_put_u8(out, ']');
 }
 
-static void put_ranges(const struct shard_directory *directory, unsigned shard, struct buf *out)
-{
-    json_begin_array(out, "ranges");
-    for (struct slot_range range = {0}; shard_directory_next_range(directory, &range);) {
-        if (range.shard == shard) {
-            json_next_element(out);
-            buf_print(out, "[%u,%u]", range.first, range.end - 1);
-        }
-    }
-    buf_put_u8(out, ']');
-}
-
-void http_shards_put_session(const struct front *front, bool may_see_addresses, struct buf *out)
+void http_shards_put_session(const struct front *front, struct buf *out)
 {
     const struct shards *shards = front->shards;
-    if (!shards->is_sharded) {
-        return;
+    if (shards->is_sharded) {
+        json_put_number(out, "shard", shards->number);
+        json_put_number(out, "shard_count",
+                        shards->directory == NULL ? 0 : shards->directory->count);
     }
-    json_put_number(out, "shard_count", shards->directory == NULL ? 0 : shards->directory->count);
-    const size_t count = begin_list(shards, out);
-    for (unsigned shard = 0; shard < count; shard++) {
-        json_next_object(out);
-        if (may_see_addresses) {
-            const struct shard_overview overview = shards_overview(shards, shard);
-            put_console(&overview.view.status, out);
-            put_ranges(shards->directory, shard, out);
-        }
-        buf_put_u8(out, '}');
-    }
-    buf_put_u8(out, ']');
 }

@@ -27,6 +27,7 @@ const place = (id) => document.getElementById(id);
 
 let stop = new AbortController();
 let members = []; // empty if the user may not see them
+let ownShard;
 let shownId = null; // of the server whose data is shown
 
 // ---- servers ----
@@ -36,7 +37,7 @@ function drawServer({ id, role, ...member }) {
     if (id === shownId) {
         return element('a', { href: location.hash || '#', 'aria-current': 'true' }, title);
     }
-    const anchor = member.reachable ? linkTo({ id, ...member }, title) : null;
+    const anchor = member.reachable ? linkTo({ id, ...member }, ownShard, title) : null;
     if (anchor === null) {
         return element('span', { class: 'quiet' }, `Node ${id} `,
             member.reachable ? '(no link from here)' : '(not responding)');
@@ -53,7 +54,7 @@ function showServer(id = shownId) {
 
 async function loadMembers() {
     await firstSession;
-    ({ members } = await fetchJson('cluster').catch(() => ({ members })));
+    ({ members, shard: ownShard } = await fetchJson('cluster').catch(() => ({ members })));
     showServer();
 }
 

@@ -12,7 +12,7 @@ import {
     isProxied, most, sentenceOf, show, sleep, total,
 } from './common.js';
 import { admission, offerLogin } from './login.js';
-import { inOwnShard } from './shards.js';
+import { inShard, nameOf } from './servers.js';
 
 const PERIOD_MS = 500;
 const HISTORY_PERIOD_MS = 60 * 1000;
@@ -83,11 +83,11 @@ function drawArchive(archive, problems) {
         `${isLate ? 'warning' : 'plain'} archive`);
 }
 
-function showTotals({ members, backup, archive }, problems) {
+function showTotals({ members, shard, backup, archive }, problems) {
     const largest = (name) => most(members, (member) => member[name]);
     const clients = total(members, (member) => member.clients);
     show(place('totals'),
-        drawTotal(`Keys${inOwnShard()}`, formatCount(largest('keys') + largest('etcd_keys')),
+        drawTotal(`Keys${inShard(shard)}`, formatCount(largest('keys') + largest('etcd_keys')),
             `${formatBytes(largest('state_bytes'))} in memory`),
         drawTotal('Clients', formatCount(clients), 'across all members'),
         drawTotal('Elections', formatCount(largest('leader_changes')), 'since the servers started'),
@@ -114,7 +114,7 @@ function showAnswer(answer) {
     const problems = problemsOf(answer.members);
     last = { ...answer, time: now };
     place('cluster').classList.remove('outdated');
-    show(place('source'), `the cluster as seen by node ${answer.id}${inOwnShard()}`);
+    show(place('source'), `the cluster as seen by ${nameOf(answer)}`);
     showVerdict(verdictOf(answer), problems);
     showShards(place('shards'), answer);
     showMembers(place('members'), answer, problems);
@@ -138,7 +138,8 @@ function showSilence(refusal) {
         return;
     }
     const others = last.members.filter((member) => member.id !== last.id)
-        .map((member) => linkTo(member, `node ${member.id}`)).filter((link) => link !== null);
+        .map((member) => linkTo(member, last.shard, `node ${member.id}`))
+        .filter((link) => link !== null);
     showUnknown(`Node ${last.id}, which hosts this page, is not responding`,
         [`${cause}The data below is from ${timeOf(last.time)}.`,
             others.map((link, at) => [at === 0 ? ' Try the page of ' : ' or ', link])]);

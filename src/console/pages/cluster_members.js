@@ -1,20 +1,16 @@
 // A card for each member: its role, and how far it is behind. A click shows its details.
 import {
-    element, formatAge, formatAmount, formatBytes, formatCount, isProxied, proxiedShardPath,
-    reachableUrl, show,
+    element, formatAge, formatAmount, formatBytes, formatCount, isProxied, show,
 } from './common.js';
+import { urlOf } from './servers.js';
 
 const COLOURS = {
     leader: 'accent', follower: 'good', witness: 'good', learner: 'second', away: 'bad',
 };
 
 // Returns a link to the page of a member; null if this browser cannot reach it.
-export function linkTo(member, text) {
-    if (isProxied()) {
-        const href = `${proxiedShardPath()}/node/${member.id}/`;
-        return member.witness ? null : element('a', { href }, text);
-    }
-    const href = reachableUrl(member.http);
+export function linkTo(member, shard, text) {
+    const href = isProxied() && member.witness ? null : urlOf({ ...member, shard });
     return href === null ? null : element('a', { href }, text);
 }
 
@@ -75,7 +71,7 @@ function drawNumbers(member) {
                 [element('dt', {}, title), element('dd', {}, text)])));
 }
 
-export function showMembers(place, { members, id: own }, problems) {
+export function showMembers(place, { members, shard, id: own }, problems) {
     const committed = Math.max(0, ...members.map((member) => member.commit || 0));
     show(place, members.map((member) => {
         const role = roleOf(member);
@@ -86,7 +82,7 @@ export function showMembers(place, { members, id: own }, problems) {
         const label = member.witness && role !== 'witness' ? `witness, ${role}` : role;
         return element('li', { class: `card member ${colour} ${role === 'leader' ? role : ''}` },
             element('header', {},
-                element('h3', {}, (member.id !== own && linkTo(member, name)) || name),
+                element('h3', {}, (member.id !== own && linkTo(member, shard, name)) || name),
                 element('span', { class: 'address quiet' }, member.address),
                 element('span', { class: 'pill' }, label)),
             element('p', { class: 'progress number' }, progressOf(member, committed)),

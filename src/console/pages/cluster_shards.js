@@ -1,6 +1,6 @@
 // A card for each shard of a sharded cluster, as the server of this page sees it.
 import { element, formatAmount, formatBytes, formatCount, show, total } from './common.js';
-import { urlOfShard } from './shards.js';
+import { urlOf } from './servers.js';
 
 const STATES = {
     ok: ['good', 'serving'],
@@ -24,7 +24,9 @@ function drawFigures(shard) {
 function drawShard(shard, number, own) {
     const [usual, label] = STATES[shard.state];
     const colour = usual === 'good' && shard.problems.length > 0 ? 'warning' : usual;
-    const href = number === own ? null : urlOfShard(number, shard.http);
+    const url = number === own ? null : urlOf({ ...shard, shard: number });
+    // Servers that share a configuration file may all have the same --http-url.
+    const href = url === new URL('./', location.origin + location.pathname).href ? null : url;
     const name = `Shard ${number}`;
     return element('li', { class: `card member ${colour}` },
         element('header', {},

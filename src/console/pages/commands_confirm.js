@@ -3,6 +3,7 @@ import { drawCommand } from './commands_views.js';
 import { element, fetchJson, formatAmount, formatCount } from './common.js';
 import { confirmAction } from './dialog.js';
 import { drawName } from './keys_bytes.js';
+import { nameOf } from './servers.js';
 
 const SHOWN_MAX = 10;
 const SERVER_TIMEOUT_MS = 2000;
@@ -34,8 +35,7 @@ export async function confirmDangerous(table, commands) {
     const { id, shard, shard_count: count } = await fetchJson('session',
         { signal: AbortSignal.timeout(SERVER_TIMEOUT_MS) }).catch(() => ({}));
     const everywhere = count > 1 ? `in all ${count} shards` : 'in the whole cluster';
-    const server = id === undefined ? 'the server that receives it'
-        : `node ${id}${shard === undefined ? '' : ` of shard ${shard}`}`;
+    const server = id === undefined ? 'the server that receives it' : nameOf({ id, shard });
     const drawOne = ({ words, db }) => {
         const { name, summary } = table.find(words);
         return element('p', {},

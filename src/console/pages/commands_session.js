@@ -5,7 +5,7 @@ import { run, stream } from './commands_api.js';
 import { confirmDangerous } from './commands_confirm.js';
 import { drawReply, newBudget } from './commands_replies.js';
 import { drawCommand, drawCut, drawNotice } from './commands_views.js';
-import { Refusal, element, formatAmount, formatCount, sentenceOf, show } from './common.js';
+import { Refusal, element, formatAmount, sentenceOf, show } from './common.js';
 import { drawMonitorLine } from './monitor_lines.js';
 import { ReplyError, Scalar } from './resp.js';
 

@@ -113,13 +113,6 @@ export function reachableUrl(http) {
     return isLocal(url) && (!isLocal(location) || url.host === location.host) ? null : url.href;
 }
 
-// The part of the path that names a shard in `kvapp console`, or ''.
-export const proxiedShardPath = () => /^\/shard\/\d+/.exec(location.pathname)?.[0] ?? '';
-
-// What the page knows about shards. login.js sets it once; `own` stays undefined without shards.
-// An element of `all` has `http` and `ranges` if the user may see them.
-export const shards = { own: undefined, all: [] };
-
 // `kvapp console` has one session for all members. Another proxy may serve several clusters under
 // one origin.
 const sessionKey = () =>

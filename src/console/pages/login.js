@@ -6,10 +6,9 @@
 // `kvapp console` logs in by itself, and admits the browser by the token in its link. The form then
 // only adds an etcd user.
 import {
-    Refusal, element, fetchJson, isProxied, proxiedShardPath, sentenceOf, sessionId, setSessionId,
-    show,
+    Refusal, element, fetchJson, isProxied, sentenceOf, sessionId, setSessionId, show,
 } from './common.js';
-import { startShards } from './shards.js';
+import { urlOf } from './servers.js';
 
 export const UNDO_DATABASE = 'kvapp-undo'; // of edit_history.js, which has values of keys
 const TICKET_TIMEOUT_MS = 3000;
@@ -76,7 +75,7 @@ function showLockout(title, sentence) {
 
 const isLoggedIn = (session) => Boolean(session.user || session.etcd_user || session.has_ticket);
 
-// Returns {user, etcd_user, has_ticket, may_edit, cluster, shard, shards}, or null if the server
+// Returns {user, etcd_user, has_ticket, may_edit, cluster, id, shard}, or null if the server
 // does not respond.
 async function loadSession() {
     const session = await fetchJson('session').catch((refusal) => {
@@ -97,11 +96,11 @@ async function loadSession() {
 // Each server has its own sessions, and a load balancer may choose any server. So the request is
 // repeated until all members have responded, or no new one turns up. Only the first may fail.
 export async function sendToEveryServer(path, login) {
-    const { id, members } = await fetchJson(path, { login });
+    const { id, shard, members } = await fetchJson(path, { login });
     if (isProxied()) {
-        const others = (await fetchJson('proxy')).members.filter((member) => member !== id);
-        await Promise.allSettled(others.map((one) =>
-            fetchJson(`${proxiedShardPath()}/node/${one}/${path}`, { login })));
+        const others = (await fetchJson('proxy')).servers
+            .filter((one) => one.is_up && one.shard === shard && one.id !== id);
+        await Promise.allSettled(others.map((one) => fetchJson(urlOf(one) + path, { login })));
         return;
     }
     const done = new Set([id]);
@@ -215,10 +214,7 @@ let firstId = sessionId();
 export const admission = redeemToken().catch(({ message }) => showLockout('No session', message));
 
 // A promise of the session with which the page was opened, as loadSession returns it.
-export const firstSession = admission.then(loadSession).then(async (session) => {
-    await startShards(session);
-    return session;
-});
+export const firstSession = admission.then(loadSession);
 
 // Another tab, or a later page in the history, has logged in or out.
 for (const name of ['storage', 'pageshow']) {

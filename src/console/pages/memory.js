@@ -8,6 +8,7 @@ import { drawName } from './keys_bytes.js';
 import { keyspaceName } from './keys_list.js';
 import { newScan, parentOf, progressOf, runScan, treeOf } from './memory_scan.js';
 import { browserAddress, drawTable, drawTreemap, drawTypes } from './memory_views.js';
+import { inShard } from './servers.js';
 
 const SCANS_MAX = 64;
 const DRAW_PAUSE_MS = 250; // while a scan runs
@@ -116,8 +117,7 @@ async function showServer() {
     }
     const { limit_bytes: limit, clients_bytes: clients, indexes_bytes: indexes } = own.memory;
     const other = Math.max(own.memory_used - own.state_bytes - indexes - clients, 0);
-    show(place('server'), `Node ${own.id}`,
-        cluster.shard === undefined ? null : ` of shard ${cluster.shard}`,
+    show(place('server'), `Node ${own.id}${inShard(cluster.shard)}`,
         ` uses ${formatBytes(own.memory_used)}`,
         limit > 0 ? ` (limit ${formatBytes(limit)})` : null,
         `: ${formatBytes(own.state_bytes)} for data`,

@@ -21,7 +21,7 @@ page_files = custom_target(
         'keys_kubernetes.js', 'keys_notation.js', 'keys_parse.js', 'keys_php.js', 'keys_pickle.js',
         'keys_python.js', 'keys_xxhash.js', 'keys_zstd.js', 'keys_zstd_block.js',
         'keys_zstd_entropy.js',
-        'login.js', 'shards.js',
+        'login.js', 'servers.js',
         'memory.css', 'memory.html', 'memory.js', 'memory_scan.js', 'memory_treemap.js',
         'memory_views.js',
         'search.css', 'search.html', 'search.js', 'search_views.js',

@@ -67,7 +67,7 @@ struct console {
     struct cli_connection connection;
     struct kvapp_client *client; /* owns the event loop and the TLS settings */
     struct wires wires;
-    struct target *targets[SHARDS_MAX + 1]; /* The first one serves the paths without a shard. */
+    struct target *targets[SHARDS_MAX + 1]; /* in the order in which they were found */
     size_t target_count;
     uint64_t refresh_us;
     struct routes routes;

@@ -117,9 +117,15 @@ static void step_reading(struct relay *relay)
     buf_consume(&browser->in, size);
 }
 
-/* Whether the request should now go to another server than that of its tunnel. */
-static bool has_moved(const struct relay *relay, const struct upstream *chosen)
+static const struct upstream *choose(struct relay *relay)
 {
+    return routes_choose(relay->routes, &relay->forward);
+}
+
+/* Whether the request should now go to another server than that of its tunnel. */
+static bool has_moved(struct relay *relay)
+{
+    const struct upstream *chosen = choose(relay);
     return chosen == NULL || strcmp(chosen->address, relay->tunnel.wire->address) != 0;
 }
 
@@ -135,8 +141,8 @@ static void retry_after_failure(struct relay *relay, const char *error)
 
 static void open_tunnel(struct relay *relay)
 {
+    const struct upstream *chosen = choose(relay);
     struct upstreams *upstreams = relay->forward.upstreams;
-    const struct upstream *chosen = upstreams_choose(upstreams, relay->forward.member);
     if (chosen == NULL && upstreams_are_pending(upstreams, relay->forward.member)) {
         return;
     }
@@ -160,7 +166,7 @@ static void step_connecting(struct relay *relay)
     struct tunnel *tunnel = &relay->tunnel;
     char error[TUNNEL_ERROR_SIZE];
     if (tunnel->state != TUNNEL_CLOSED) {
-        if (has_moved(relay, upstreams_choose(upstreams, relay->forward.member))) {
+        if (has_moved(relay)) {
             tunnel_close(tunnel);
         } else if (!tunnel_poll(tunnel, error)) {
             retry_after_failure(relay, error);
@@ -206,8 +212,7 @@ static void step_waiting(struct relay *relay)
         }
     } else if (wire_has_ended(wire)) {
         retry_after_failure(relay, wire->error);
-    } else if (has_moved(relay,
-                         upstreams_choose(relay->forward.upstreams, relay->forward.member))) {
+    } else if (has_moved(relay)) {
         relay->phase = RELAY_CONNECTING;
     }
 }

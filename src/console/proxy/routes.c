@@ -1,5 +1,6 @@
 #include "console/proxy/routes.h"
 
+#include "base/amounts.h"
 #include "base/json.h"
 #include "base/number.h"
 #include "console/pages/pages.h"
@@ -8,6 +9,34 @@
 #include <inttypes.h>
 
 static const char plain[] = "text/plain; charset=utf-8";
+
+/* ---- servers ---- */
+
+/* A cluster without shards counts as shard 0. May return NULL. */
+static struct upstreams *find_shard(const struct routes *routes, uint64_t shard)
+{
+    if (routes->shard_count == 0) {
+        return shard == 0 || shard == routes->upstreams->shard ? routes->upstreams : NULL;
+    }
+    return shard < routes->shard_count ? routes->shards[shard] : NULL;
+}
+
+/* Shard 0 comes first, because only its servers log in etcd's users and change etcd's keys. */
+const struct upstream *routes_choose(const struct routes *routes, struct forward *forward)
+{
+    if (forward->member == 0) {
+        forward->upstreams = routes->upstreams;
+        enum upstream_health best = UPSTREAM_DOWN;
+        for (size_t shard = 0; shard < routes->shard_count; shard++) {
+            struct upstreams *upstreams = routes->shards[shard];
+            if (upstreams != NULL && upstreams_health(upstreams) > best) {
+                best = upstreams_health(upstreams);
+                forward->upstreams = upstreams;
+            }
+        }
+    }
+    return upstreams_choose(forward->upstreams, forward->member);
+}
 
 /* ---- responses of the proxy itself ---- */
 
@@ -58,25 +87,48 @@ static void put_file(const struct page_file *file, const struct http_server *ser
     buf_done(&body);
 }
 
-static void put_members(const struct routes *routes, struct upstreams *upstreams,
-                        const struct http_server *server, struct buf *out)
+/* `server` is NULL for a shard whose members are unknown. */
+static void put_server(const struct routes *routes, size_t shard, const struct upstream *server,
+                       struct buf *out)
+{
+    json_next_object(out);
+    if (routes->upstreams->is_shard) {
+        json_put_number(out, "shard", routes->shard_count == 0 ? routes->upstreams->shard : shard);
+    }
+    if (server != NULL) {
+        json_put_number(out, "id", server->id);
+    }
+    json_put_bool(out, "is_up", server != NULL && server->health > UPSTREAM_SILENT);
+    buf_put_u8(out, '}');
+}
+
+static void put_shard(const struct routes *routes, size_t shard, struct buf *out)
+{
+    struct upstreams *upstreams = find_shard(routes, shard);
+    const size_t size_before = out->size;
+    for (size_t i = 0; upstreams != NULL && i < UPSTREAMS_MAX; i++) {
+        const struct upstream *one = &upstreams->servers[i];
+        /* A member may have two addresses. */
+        const struct upstream *chosen = one->id == 0 ? NULL : upstreams_choose(upstreams, one->id);
+        if (chosen == NULL ? one->is_listed && !one->is_witness : chosen == one) {
+            put_server(routes, shard, one, out);
+        }
+    }
+    if (out->size == size_before) {
+        put_server(routes, shard, NULL, out);
+    }
+}
+
+static void put_servers(const struct routes *routes, const struct http_server *server,
+                        struct buf *out)
 {
     struct buf body = {0};
     buf_put_u8(&body, '{');
-    json_begin_array(&body, "members");
-    for (size_t i = 0; i < UPSTREAMS_MAX; i++) {
-        const struct upstream *one = &upstreams->servers[i];
-        if (one->health > UPSTREAM_SILENT && upstreams_choose(upstreams, one->id) == one) {
-            json_next_element(&body);
-            buf_print(&body, "%" PRIu64, one->id);
-        }
+    json_begin_array(&body, "servers");
+    for (size_t shard = 0; shard < larger(routes->shard_count, 1); shard++) {
+        put_shard(routes, shard, &body);
     }
-    buf_put_u8(&body, ']');
-    if (routes->shard_count > 0) {
-        json_put_number(&body, "shard", upstreams->shard);
-        json_put_number(&body, "shard_count", routes->shard_count);
-    }
-    buf_print(&body, "}\n");
+    buf_print(&body, "]}\n");
     put_head(200, out);
     http_put_body(server, "application/json", buf_slice(&body), out);
     buf_done(&body);
@@ -92,34 +144,24 @@ static void put_redirection(struct slice path, const struct http_server *server,
 
 /* ---- requests ---- */
 
-/* Removes a prefix such as "/node/" from the path if a number of at least `min` follows it, and
- * that number. Returns whether it did. */
-static bool take_number(struct slice *path, const char *name, uint64_t min, uint64_t *ret_number)
+/* Removes "/node/ID" or "/node/SHARD.ID" from the path, if it begins so. */
+static void take_server(struct slice *path, uint64_t *ret_shard, uint64_t *ret_id)
 {
-    const struct slice prefix = slice_of_string(name);
+    const struct slice prefix = slice_of_string("/node/");
     if (!slice_has_prefix(*path, prefix)) {
-        return false;
+        return;
     }
-    const uint8_t *digits = path->data + prefix.size;
-    const uint8_t *slash = memchr(digits, '/', path->size - prefix.size);
-    const uint8_t *end = slash == NULL ? slice_end(*path) : slash;
-    uint64_t number = 0;
-    if (!number_parse_digits(slice_of(digits, (size_t)(end - digits)), &number) || number < min) {
-        return false;
-    }
-    *path = slice_of(end, (size_t)(slice_end(*path) - end));
-    *ret_number = number;
-    return true;
-}
-
-/* Removes "/shard/N" from the path, and returns the servers for the request, or NULL. */
-static struct upstreams *take_shard(const struct routes *routes, struct slice *path)
-{
+    struct slice rest = slice_after(*path, prefix.size);
+    struct slice name = text_split(&rest, '/');
+    const size_t size = prefix.size + name.size;
     uint64_t shard = 0;
-    if (!routes->upstreams->is_shard || !take_number(path, "/shard/", 0, &shard)) {
-        return routes->upstreams;
+    uint64_t id = 0;
+    if ((!slice_contains(name, ".") || number_parse_digits(text_split(&name, '.'), &shard)) &&
+        number_parse_digits(name, &id) && id > 0) {
+        *path = slice_after(*path, size);
+        *ret_shard = shard;
+        *ret_id = id;
     }
-    return shard < SHARDS_MAX ? routes->shards[shard] : NULL;
 }
 
 static const struct page_file *find_file(struct slice path)
@@ -164,9 +206,10 @@ bool routes_take(struct routes *routes, const struct http_request *request,
                  struct forward *ret_forward)
 {
     struct slice path = request->path;
-    struct upstreams *upstreams = take_shard(routes, &path);
+    uint64_t shard = 0;
     uint64_t member = 0;
-    (void)take_number(&path, "/node/", 1, &member);
+    take_server(&path, &shard, &member);
+    struct upstreams *upstreams = member == 0 ? routes->upstreams : find_shard(routes, shard);
     const bool is_read = request->method == HTTP_GET || request->method == HTTP_HEAD;
     const bool is_for_proxy = is_read && slice_is_word(path, "/proxy");
     struct http_refusal refusal;
@@ -192,7 +235,8 @@ bool routes_take(struct routes *routes, const struct http_request *request,
                !is_forwardable(request, &refusal)) {
         routes_put_refusal(server, refusal.status, slice_of_string(refusal.sentence), out);
     } else if (is_for_proxy) {
-        put_members(routes, upstreams, server, out);
+        routes->has_served_page = true;
+        put_servers(routes, server, out);
     } else {
         ret_forward->upstreams = upstreams;
         ret_forward->member = member;

@@ -2,12 +2,11 @@
  * What the proxy does with a request. It responds by itself, or builds the request for a member.
  *
  *     /, /keys.html, ...   the pages of this binary, which need no session
- *     /proxy               redeems the token, and lists the available members
+ *     /proxy               redeems the token, and lists the servers
  *     all other paths      forwarded, with the proxy's login
  *
- * Each path also exists below /node/ID, where requests are forwarded only to that member. With
- * shards, all of these also exist below /shard/N. Without that prefix, they use the first shard
- * that was available at startup.
+ * Any server serves the keys of all shards. Each path also exists below /node/ID, or /node/SHARD.ID
+ * for a shard other than 0, where requests are forwarded only to that server.
  */
 #ifndef CONSOLE_PROXY_ROUTES_H
 #define CONSOLE_PROXY_ROUTES_H
@@ -18,7 +17,7 @@
 
 struct routes {
     struct gate gate;
-    struct upstreams *upstreams; /* for paths that name no shard */
+    struct upstreams *upstreams; /* of the cluster, or of the shard that was reached first */
     size_t shard_count;
     struct upstreams *shards[SHARDS_MAX]; /* NULL: its addresses could not be resolved */
     bool has_served_page;                 /* since the console last asked for the shards */
@@ -37,6 +36,10 @@ struct forward {
 bool routes_take(struct routes *routes, const struct http_request *request,
                  const struct io_address *sender, const struct http_server *server, struct buf *out,
                  struct forward *ret_forward);
+
+/* Returns the server for a request, and sets forward->upstreams. Returns as upstreams_choose does.
+ */
+const struct upstream *routes_choose(const struct routes *routes, struct forward *forward);
 
 /* Appends a refusal, which tells the page that its request had no effect. */
 void routes_put_refusal(const struct http_server *server, int status, struct slice sentence,

@@ -12,6 +12,7 @@ enum {
     SILENT_US = 1500 * 1000,
     /* After an election, the probes see the members become ready at different times. */
     SETTLE_US = 3 * PROBE_PERIOD_US,
+    ELECTION_US = 5 * 1000 * 1000, /* Without a leader for longer, another shard is preferred. */
     BODY_SIZE_MAX = 64 * 1024,
 };
 
@@ -74,16 +75,17 @@ void upstreams_set(struct upstreams *upstreams, const struct listed_upstream *li
     CHECK(count <= MEMBERS_MAX);
     for (struct upstream *server = upstreams->servers; server < upstreams->servers + UPSTREAMS_MAX;
          server++) {
-        bool stays = server->is_configured;
+        server->is_listed = false;
         for (size_t i = 0; i < count; i++) {
-            stays = stays || strcmp(list[i].address, server->address) == 0;
+            server->is_listed |= strcmp(list[i].address, server->address) == 0;
         }
-        if (!stays) {
+        if (!server->is_listed && !server->is_configured) {
             forget(upstreams, server);
         }
     }
     for (size_t i = 0; i < count; i++) {
         struct upstream *server = find_or_add(upstreams, list[i].address);
+        server->is_listed = true;
         /* The probe knows better: a forwarded port may lead to another member. */
         if (server->health != UPSTREAM_DOWN) {
             continue;
@@ -173,6 +175,7 @@ static void take_response(struct upstreams *upstreams, struct upstream *server)
     if (is_ok && server->health != UPSTREAM_READY) {
         server->ready_us = now_us(upstreams);
     }
+    upstreams->served_us = is_ok ? now_us(upstreams) : upstreams->served_us;
     server->health = is_ok ? UPSTREAM_READY : UPSTREAM_LEADERLESS;
 }
 
@@ -254,6 +257,17 @@ const struct upstream *upstreams_choose(struct upstreams *upstreams, uint64_t id
     return chosen == NULL || chosen->health == UPSTREAM_DOWN ? NULL : chosen;
 }
 
+enum upstream_health upstreams_health(struct upstreams *upstreams)
+{
+    const struct upstream *best = upstreams_choose(upstreams, 0);
+    if (best == NULL) {
+        return UPSTREAM_DOWN;
+    }
+    const bool is_electing = best->health == UPSTREAM_LEADERLESS && upstreams->served_us != 0 &&
+                             now_us(upstreams) - upstreams->served_us < ELECTION_US;
+    return is_electing ? UPSTREAM_READY : best->health;
+}
+
 bool upstreams_are_pending(const struct upstreams *upstreams, uint64_t id)
 {
     for (size_t i = 0; i < UPSTREAMS_MAX; i++) {
@@ -277,7 +291,7 @@ void upstreams_explain(const struct upstreams *upstreams, uint64_t id, struct bu
         }
     }
     if (id == 0 && upstreams->is_shard) {
-        buf_print(out, "no member of shard %u is available (%.*s)", upstreams->shard,
+        buf_print(out, "no member of any shard is available (shard %u: %.*s)", upstreams->shard,
                   SHOWN(causes));
     } else if (id == 0) {
         buf_print(out, "no member is available (%.*s)", SHOWN(causes));

@@ -23,6 +23,7 @@ struct upstream {
     char address[ADDRESS_SIZE_MAX]; /* of the client port; "": the slot is free */
     uint64_t id;                    /* 0: unknown */
     bool is_configured; /* It is in --cluster, which may name a forwarded port, so it stays. */
+    bool is_listed;     /* in the membership */
     bool is_witness;
     enum upstream_health health;
     char error[TUNNEL_ERROR_SIZE]; /* why it is down; "": its first probe is still running */
@@ -47,6 +48,7 @@ struct upstreams {
     struct upstream servers[UPSTREAMS_MAX];
     struct upstream *current; /* serves the requests that name no member; may be NULL */
     char cluster[32];         /* the id of the cluster; "": no server has reported it yet */
+    uint64_t served_us;       /* when a probe last found a server ready */
     bool is_shard; /* The owner may set it in advance. Otherwise the servers report it. */
     unsigned shard;
 };
@@ -70,6 +72,8 @@ void upstreams_step(struct upstreams *upstreams);
 /* Returns the server for the member with this id, or for any member if `id` is 0. Returns NULL if
  * no such server is up. The result is valid until the next turn. */
 const struct upstream *upstreams_choose(struct upstreams *upstreams, uint64_t id);
+/* Returns the health of the best server. During an election, that still counts as ready. */
+enum upstream_health upstreams_health(struct upstreams *upstreams);
 /* Appends why upstreams_choose has returned NULL. */
 void upstreams_explain(const struct upstreams *upstreams, uint64_t id, struct buf *out);
 /* Whether upstreams_choose has returned NULL only because a first probe is still running. */

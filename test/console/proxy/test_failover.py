@@ -22,7 +22,8 @@ def current(console: Console) -> int:
 
 
 def await_members(console: Console, ids: list[int]) -> None:
-    wait_until(lambda: sorted(console.get("/proxy")["members"]) == ids, WAIT_S, f"members {ids}")
+    wait_until(lambda: sorted(one["id"] for one in console.get("/proxy")["servers"]
+                              if one["is_up"]) == ids, WAIT_S, f"members {ids}")
 
 
 @case(timeout=60)
