@@ -262,13 +262,15 @@ def kvapp_console_leads_to_each_member_and_reports_a_lost_command(env: Environme
         first.kill()
         wait_for(browser, "#transcript", "the outcome is unknown")
         browser.open(console.origin + "/activity.html#view=clients")
-        wait_for(browser, "#clients", "of-node-")
-        shown = int(browser.text("#servers [aria-current]").split()[1][0])
-        wait_for(browser, "#clients", f"of-node-{shown}")
+        shown, other = (server.id for server in cluster.running)
+        for text in f"of-node-{shown}", f"of-node-{other}", f"Not included: node {first.id}":
+            wait_for(browser, "#view", text)
+        wait_for(browser, "#servers [aria-current]", "All servers")
         expect("BLPOP" not in browser.text("#clients"), "the command was not sent again")
-        other = next(server.id for server in cluster.running if server.id != shown)
         click_link(browser, "#servers", f"Node {other}")
+        wait_for(browser, "#servers [aria-current]", f"Node {other}")
         wait_for(browser, "#clients", f"of-node-{other}")
+        expect(f"of-node-{shown}" not in browser.text("#clients"), "only this member's clients")
         expect_equal(browser.run("return location.pathname"), f"/node/{other}/activity.html")
 
 

@@ -1,4 +1,4 @@
-// The connections of one server, from CLIENT LIST.
+// The connections of the servers, from CLIENT LIST.
 import { drawError, matcherOf, newFilterField, newLoader } from './activity_tools.js';
 import { run } from './commands_api.js';
 import { drawCut, drawNotice, drawTable } from './commands_views.js';
@@ -29,20 +29,24 @@ const COLUMNS = [
     { title: 'Idle', field: 'idle', isNumber: true, draw: drawSeconds },
     { title: 'Memory', field: 'tot-mem', isNumber: true, draw: drawSize },
 ];
+const SERVER_COLUMN = { title: 'Server', field: 'serverName', draw: String };
 
 const collator = new Intl.Collator(undefined, { numeric: true });
 
-function clientOf(line) {
+function clientOf(line, server) {
     const client = Object.fromEntries(line.split(' ').map((pair) => pair.split(/=([^]*)/, 2)));
+    client.server = server;
+    client.serverName = server.label ?? '';
     client.library = `${client['lib-name']} ${client['lib-ver']}`.trim();
     client.command = client.cmd === 'NULL' ? '' : client.cmd.replace('|', ' ').toUpperCase();
     client.text = [client.id, client.addr, client.name, client.user, client.library, client.command,
-        ...statesOf(client)].join(' ');
+        client.serverName, ...statesOf(client)].join(' ');
     return client;
 }
 
 function confirmDisconnect(client) {
-    const facts = COLUMNS.slice(0, 5).filter(({ field }) => client[field] !== '');
+    const facts = [...COLUMNS.slice(0, 5), SERVER_COLUMN]
+        .filter(({ field }) => client[field] !== '');
     return confirmAction({
         title: 'Disconnect this client?',
         content: [
@@ -58,9 +62,9 @@ function confirmDisconnect(client) {
 
 // Returns a notice. Each server numbers its own clients, and a proxy may have switched to another
 // server since the list was loaded. So both addresses must match too.
-async function disconnect({ id, addr, laddr }) {
-    const [reply] = await run(0, [['CLIENT', 'KILL', 'ID', id, 'ADDR', addr, 'LADDR', laddr]])
-        .catch((refusal) => [refusal]);
+async function disconnect({ id, addr, laddr, server: { base } }) {
+    const [reply] = await run(0, [['CLIENT', 'KILL', 'ID', id, 'ADDR', addr, 'LADDR', laddr]],
+        { base }).catch((refusal) => [refusal]);
     if (reply.status === 0) {
         return drawNotice('warning', 'The connection to the server was lost, so it is unknown ',
             `whether client ${id} was disconnected.`);
@@ -76,6 +80,7 @@ async function disconnect({ id, addr, laddr }) {
 class ClientList {
     constructor(context) {
         this.clients = [];
+        this.columns = COLUMNS;
         this.column = COLUMNS[0];
         this.isDescending = false;
         this.mayDisconnect = context.table.allows('client|kill');
@@ -84,9 +89,12 @@ class ClientList {
         this.filter = newFilterField(context.filter, 'Filter by address, name or user',
             () => this.draw());
         // The list would otherwise have the connection that has requested it.
-        this.loader = newLoader(context, ['CLIENT', 'LIST'], [['CLIENT', 'ID']], (reply, ownId) => {
-            this.clients = String(reply).split('\n').filter(Boolean).map(clientOf)
-                .filter(({ id }) => id !== String(ownId));
+        this.loader = newLoader(context, ['CLIENT', 'LIST'], [['CLIENT', 'ID']], (lists) => {
+            this.clients = lists.flatMap(({ server, replies: [list, ownId] }) =>
+                String(list).split('\n').filter(Boolean).map((line) => clientOf(line, server))
+                    .filter(({ id }) => id !== String(ownId)));
+            this.columns = lists[0].server.label ? [...COLUMNS, SERVER_COLUMN] : COLUMNS;
+            this.column = this.columns.includes(this.column) ? this.column : COLUMNS[0];
             this.draw();
         });
     }
@@ -113,7 +121,8 @@ class ClientList {
     }
 
     drawRow(client) {
-        const cells = COLUMNS.map(({ field, draw = drawShort }) => draw(client[field], client));
+        const cells = this.columns.map(({ field, draw = drawShort }) =>
+            draw(client[field], client));
         return !this.mayDisconnect ? cells : [...cells, element('button', {
             type: 'button',
             'aria-label': `Disconnect client ${client.id}`,
@@ -128,10 +137,10 @@ class ClientList {
         const found = this.clients.filter(({ text }) => matches(text)).sort((one, other) =>
             compare(one[field], other[field]) * (this.isDescending ? -1 : 1));
         const all = formatAmount(this.clients.length, 'client');
-        const heads = COLUMNS.map((column) => this.drawHead(column));
+        const heads = this.columns.map((column) => this.drawHead(column));
         const table = drawTable(this.mayDisconnect ? [...heads, 'Action'] : heads,
             found.slice(0, ROWS_MAX).map((client) => this.drawRow(client)));
-        table.querySelectorAll('th')[COLUMNS.indexOf(this.column)].ariaSort =
+        table.querySelectorAll('th')[this.columns.indexOf(this.column)].ariaSort =
             this.isDescending ? 'descending' : 'ascending';
         this.node.replaceChildren(element('p', { class: 'count' },
             found.length < this.clients.length ? `${formatCount(found.length)} of ${all}` : all,
@@ -143,8 +152,8 @@ class ClientList {
 export async function openClients(context) {
     const list = new ClientList(context);
     context.body.append(
-        element('p', { class: 'quiet' }, 'The connections to this server, in all protocols. Each ',
-            'member has its own clients.'),
+        element('p', { class: 'quiet' }, 'The connections in all protocols. Each member has its ',
+            'own clients, and numbers them itself.'),
         element('div', { class: 'toolbar' }, list.filter, list.loader.button), list.loader.notice,
         list.outcome, list.node);
     await list.loader.refresh();

@@ -1,17 +1,19 @@
-// The live view of one server's commands. MONITOR makes the server format and send every command,
+// The live view of the servers' commands. MONITOR makes a server format and send every command,
 // so it runs only on request, and for a limited time.
 //
 // The filter applies as lines arrive, so that other commands cannot displace a rare one. Only the
 // lines that get a row are parsed.
-import { drawError, matcherOf, newFilterField } from './activity_tools.js';
+import { drawError, drawServerName, matcherOf, newFilterField } from './activity_tools.js';
 import { stream } from './commands_api.js';
-import { drawTable } from './commands_views.js';
+import { drawNotice, drawTable } from './commands_views.js';
 import { element, formatAmount, formatCount, show } from './common.js';
 import { link } from './keys_api.js';
 import { LINE_SIZE_MAX, partsOfLine } from './monitor_lines.js';
 import { ReplyError } from './resp.js';
+import { drawFailures } from './servers.js';
 
 const ROWS_MAX = 200;
+const SERVERS_MAX = 5; // Each needs a connection, and a browser opens six for all tabs.
 const REDRAW_MS = 250;
 const DURATIONS = [['10 seconds', 10], ['1 minute', 60], ['5 minutes', 300]];
 const DEFAULT_SECONDS = 60;
@@ -21,13 +23,14 @@ const escapeWord = (bytes) => bytes.replace(/["\\]/g, '\\$&')
     .replace(/[\x80-\xff]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16)}`);
 
 class Monitor {
-    constructor({ table, filter, signal }) {
+    constructor({ table, filter, signal, servers }) {
         const button = (click) => element('button', { type: 'button', click });
         this.table = table;
+        this.servers = servers;
         this.viewSignal = signal;
         this.running = null; // {stop, endTime}
         this.isPaused = false;
-        this.fresh = []; // matching lines that have no row yet, the oldest first
+        this.fresh = []; // matching {line, server} that have no row yet, the oldest first
         this.counts = { seen: 0, matched: 0 };
         this.ending = 'Not running.';
         this.matches = matcherOf(filter, escapeWord);
@@ -51,13 +54,13 @@ class Monitor {
 
     refilter() {
         this.matches = matcherOf(this.filter.value, escapeWord);
-        this.fresh = this.fresh.filter(this.matches);
+        this.fresh = this.fresh.filter(({ line }) => this.matches(line));
         for (const row of this.rows.children) {
             row.hidden = !this.matches(this.lineOf.get(row));
         }
     }
 
-    take(reply) {
+    take(reply, server) {
         if (reply instanceof ReplyError) {
             show(this.notice, drawError(reply));
             this.running.stop.abort();
@@ -66,11 +69,32 @@ class Monitor {
             this.counts.seen++;
             if (this.matches(line)) {
                 this.counts.matched++;
-                this.fresh.push(line);
+                this.fresh.push({ line, server });
                 this.fresh = this.fresh.length > 2 * ROWS_MAX ? this.fresh.slice(-ROWS_MAX)
                     : this.fresh;
             }
         }
+    }
+
+    // Returns when the stream of every server has ended.
+    async listen(signal) {
+        const servers = await this.servers();
+        const running = servers.filter(({ is_up: isUp }) => isUp);
+        const failures = servers.filter(({ is_up: isUp }) => !isUp).map((server) => ({ server }));
+        if (running.length > SERVERS_MAX) {
+            show(this.notice, drawNotice('warning', `A browser can follow at most ${SERVERS_MAX} `,
+                'servers at a time. Choose one above.'));
+            return;
+        }
+        show(this.notice, drawFailures(failures));
+        await Promise.all(running.map((server) =>
+            stream([['MONITOR']], (reply) => this.take(reply, server), signal, server.base)
+                .catch((error) => {
+                    failures.push({ server, error });
+                    if (!signal.aborted) {
+                        show(this.notice, server.label ? drawFailures(failures) : drawError(error));
+                    }
+                })));
     }
 
     async start() {
@@ -84,7 +108,7 @@ class Monitor {
         this.rows.replaceChildren();
         show(this.notice);
         this.draw();
-        await stream([['MONITOR']], (reply) => this.take(reply), signal).catch((refusal) => {
+        await this.listen(signal).catch((refusal) => {
             show(this.notice, signal.aborted ? null : drawError(refusal));
         });
         clearInterval(timer);
@@ -99,12 +123,12 @@ class Monitor {
         this.draw();
     }
 
-    drawRow(line) {
+    drawRow({ line, server }) {
         const { time, db, client, command } = partsOfLine(this.table, line);
         const hasLink = client !== 'lua' && this.table.allows('client|list');
-        const row = element('tr', {},
-            [time, db, hasLink ? link({ view: 'clients', filter: client }, {}, client) : client,
-                command].map((cell) => element('td', {}, cell)));
+        const sender = hasLink ? link({ view: 'clients', filter: client }, {}, client) : client;
+        const row = element('tr', {}, [time, db, [sender, drawServerName(server)], command]
+            .map((cell) => element('td', {}, cell)));
         this.lineOf.set(row, line);
         return row;
     }
@@ -113,7 +137,7 @@ class Monitor {
         const { running, isPaused, counts: { seen, matched } } = this;
         if (!isPaused) {
             this.rows.prepend(...this.fresh.slice(-ROWS_MAX).reverse()
-                .map((line) => this.drawRow(line)));
+                .map((one) => this.drawRow(one)));
             this.fresh = [];
             [...this.rows.children].slice(ROWS_MAX).forEach((row) => row.remove());
         }
@@ -136,7 +160,7 @@ class Monitor {
 export function openMonitor(context) {
     const { filter, toggle, duration, pause, notice, progress, list } = new Monitor(context);
     context.body.append(
-        element('p', { class: 'quiet' }, 'The Redis commands that this server receives, except ',
+        element('p', { class: 'quiet' }, 'The Redis commands that the servers receive, except ',
             'administrative ones. Each member shows its own clients, and the leader also shows ',
             'the commands of scripts. This slows down a busy server, even while paused, so it ',
             'stops automatically.'),

@@ -7,13 +7,13 @@ import { openClients } from './activity_clients.js';
 import { openMonitor } from './activity_monitor.js';
 import { openSlowLog } from './activity_slowlog.js';
 import { drawError } from './activity_tools.js';
-import { linkTo } from './cluster_members.js';
 import { loadTable } from './commands_table.js';
 import { drawEditingOff, drawNotice } from './commands_views.js';
-import { element, fetchJson, show } from './common.js';
+import { element, fetchJson, isProxied, show } from './common.js';
 import { currentState, link } from './keys_api.js';
 import { decodeUtf8 } from './keys_bytes.js';
 import { firstSession, offerLogin } from './login.js';
+import { coversAll, listServers, loadServers, nameOf, urlOf } from './servers.js';
 
 // A view that `needs` commands works with any one of them.
 const VIEWS = new Map([
@@ -26,36 +26,58 @@ const VIEWS = new Map([
 const place = (id) => document.getElementById(id);
 
 let stop = new AbortController();
-let members = []; // empty if the user may not see them
-let ownShard;
-let shownId = null; // of the server whose data is shown
+let choices = []; // the servers to choose from: {id, shard, is_up, role, http}
+let shown = {}; // the server whose data is shown, unless the page covers all
 
 // ---- servers ----
 
-function drawServer({ id, role, ...member }) {
-    const title = [`Node ${id}`, role === 'leader' ? element('small', {}, role) : null];
-    if (id === shownId) {
-        return element('a', { href: location.hash || '#', 'aria-current': 'true' }, title);
-    }
-    const anchor = member.reachable ? linkTo({ id, ...member }, ownShard, title) : null;
-    if (anchor === null) {
-        return element('span', { class: 'quiet' }, `Node ${id} `,
-            member.reachable ? '(no link from here)' : '(not responding)');
-    }
-    anchor.href = new URL(`activity.html${location.hash}`, anchor.href.replace(/\/?$/, '/'));
-    return anchor;
+function drawChoice(title, url, isCurrent) {
+    return element('a', { href: new URL(`activity.html${location.hash}`, url),
+        'aria-current': isCurrent && 'true' }, title);
 }
 
-function showServer(id = shownId) {
-    shownId = id;
-    const listed = members.length > 0 || id === null ? members : [{ id }];
-    show(place('servers'), listed.filter(({ witness }) => !witness).map(drawServer));
+function drawServer(server) {
+    const name = nameOf(server).replace(/^./, (letter) => letter.toUpperCase());
+    const title = [name, server.role === 'leader' ? element('small', {}, server.role) : null];
+    if (!coversAll() && server.id === shown.id && server.shard === shown.shard) {
+        return drawChoice(title, location.href, true);
+    }
+    const url = server.is_up ? urlOf(server) : null;
+    return url !== null ? drawChoice(title, url, false) : element('span', { class: 'quiet' },
+        name, server.is_up ? ' (no link from here)' : ' (not responding)');
 }
 
-async function loadMembers() {
+function showServer(id = shown.id) {
+    shown = { ...shown, id };
+    const listed = choices.length > 0 || id === undefined || coversAll() ? choices : [shown];
+    show(place('servers'),
+        isProxied() ? drawChoice('All servers', location.origin, coversAll()) : null,
+        listed.map(drawServer));
+    place('scope').hidden = isProxied() || choices.length < 2;
+}
+
+// Without `kvapp console`, each other shard is represented by one of its servers. The list is empty
+// if the user may not see the members.
+async function loadChoices() {
     await firstSession;
-    ({ members, shard: ownShard } = await fetchJson('cluster').catch(() => ({ members })));
+    if (isProxied()) {
+        choices = await listServers().catch(() => choices);
+    } else {
+        const { members = [], shard, shards = [] } = await fetchJson('cluster').catch(() => ({}));
+        choices = [...members.filter(({ witness }) => !witness)
+            .map((member) => ({ ...member, shard, is_up: member.reachable })),
+        ...shards.map((one, number) => ({ ...one, shard: number, is_up: one.keys !== undefined }))
+            .filter((one) => one.shard !== shard)];
+    }
     showServer();
+}
+
+// Returns the servers that the views cover.
+async function servers() {
+    const covered = await loadServers();
+    choices = coversAll() ? covered : choices;
+    showServer();
+    return covered;
 }
 
 // ---- views ----
@@ -64,7 +86,7 @@ async function openKeys({ body, signal }) {
     const content = element('div', { id: 'activity' },
         element('p', { class: 'quiet' }, 'Sampling…'));
     body.append(content);
-    const refusal = await watchActivity(content, signal);
+    const refusal = await watchActivity(content, signal, servers);
     if (refusal) {
         offerLogin(refusal, signal);
     }
@@ -72,7 +94,8 @@ async function openKeys({ body, signal }) {
 
 async function openView({ title, open, needs }, context) {
     const login = await firstSession;
-    showServer(shownId ?? login?.id ?? null);
+    shown = { id: shown.id ?? login?.id, shard: login?.shard };
+    showServer();
     if (needs && login?.may_edit === false) {
         show(context.body, drawEditingOff('this view'), element('p', {},
             link({ view: 'keys' }, {}, 'Busiest keys'), ' works without it.'));
@@ -100,7 +123,7 @@ function showState() {
     });
     place('view').ariaLabel = view.title;
     place('view').replaceChildren(body);
-    openView(view, { body, signal: stop.signal, filter, showServer }).catch((refusal) => {
+    openView(view, { body, signal: stop.signal, filter, servers, showServer }).catch((refusal) => {
         show(body, drawError(refusal), element('p', {},
             element('button', { type: 'button', click: showState }, 'Try again')));
     });
@@ -109,4 +132,4 @@ function showState() {
 show(place('views'), [...VIEWS].map(([view, { title }]) => link({ view }, {}, title)));
 addEventListener('hashchange', showState);
 showState();
-loadMembers();
+loadChoices();

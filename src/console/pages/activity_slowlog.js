@@ -1,5 +1,5 @@
-// The slow log of one server, with the latency breakdown of KV.SLOWLOG.
-import { matcherOf, newFilterField, newLoader } from './activity_tools.js';
+// The slow logs of the servers, with the latency breakdown of KV.SLOWLOG.
+import { drawServerName, matcherOf, newFilterField, newLoader } from './activity_tools.js';
 import { drawCommand, drawTable, withoutOmission } from './commands_views.js';
 import { element, formatAmount, formatCount, formatMicroseconds, show } from './common.js';
 import { link } from './keys_api.js';
@@ -42,14 +42,16 @@ function drawEntry(table, db, entry) {
         drawCommand(table, db, words, { count, isCut }),
         [table.allows('client|list') ? link({ view: 'clients', filter: entry.address }, {},
             entry.address) : entry.address,
-        element('div', { class: 'quiet' }, drawText(entry.name))],
+        element('div', { class: 'quiet' }, drawText(entry.name)), drawServerName(entry.server)],
     ];
 }
 
-function describeThreshold(settings) {
-    const threshold = Number(settings?.get(THRESHOLD));
-    if (Number.isNaN(threshold)) {
-        return 'Slow Redis commands on this server.';
+// Takes each server's reply to CONFIG GET.
+function describeThreshold(settings = []) {
+    const thresholds = new Set(settings.map((one) => Number(one?.get(THRESHOLD))));
+    const [threshold] = thresholds;
+    if (thresholds.size !== 1 || Number.isNaN(threshold)) {
+        return 'Slow Redis commands.';
     }
     return threshold < 0 ? `The slow log is off, because ${THRESHOLD} is negative.`
         : `Redis commands that took ${formatMicroseconds(threshold)} or more, ` +
@@ -70,8 +72,8 @@ export async function openSlowLog(context) {
 
     function draw() {
         const matches = matcherOf(filter.value);
-        const shown = entries.filter(({ words, address, name }) =>
-            matches([...words, address, name].join(' ')));
+        const shown = entries.filter(({ words, address, name, server }) =>
+            matches([...words, address, name, server.label].join(' ')));
         if (order.selectedIndex === 1) {
             shown.sort((one, other) => other.duration - one.duration);
         }
@@ -85,9 +87,13 @@ export async function openSlowLog(context) {
 
     const command = table.allows('kv.slowlog') ? ['KV.SLOWLOG'] : ['SLOWLOG', 'GET'];
     const loader = newLoader(context, [...command, ENTRIES_MAX], [['CONFIG', 'GET', THRESHOLD]],
-        (reply, settings) => {
-            entries = reply.map(entryOf);
-            show(scope, describeThreshold(settings));
+        (logs) => {
+            entries = logs.flatMap(({ server, replies: [log] }) =>
+                log.map((entry) => ({ ...entryOf(entry), server })));
+            if (logs.length > 1) {
+                entries.sort((one, other) => other.seconds - one.seconds);
+            }
+            show(scope, describeThreshold(logs.map(({ replies }) => replies[1])));
             draw();
         });
     body.append(

@@ -1,10 +1,11 @@
-// What the views of the tab Activity share: the filter, and loading a list from one server.
+// What the views of the tab Activity share: the filter, and loading a list from each server.
 import { run } from './commands_api.js';
 import { drawNotice } from './commands_views.js';
 import { Refusal, element, sentenceOf, show } from './common.js';
 import { bytesOfText } from './keys_api.js';
 import { drawText } from './keys_bytes.js';
 import { ReplyError } from './resp.js';
+import { askEach, drawFailures } from './servers.js';
 
 export function newFilterField(value, placeholder, input) {
     return element('input', {
@@ -34,10 +35,15 @@ export function drawError(error) {
     throw error;
 }
 
-// Returns {button, notice, refresh}. `refresh` sends `command`, with those of the `optional` ones
-// that the user may run, and calls `onReplies` with a reply or undefined for each. After an error,
-// the old data stays, and `notice` has the reason.
-export function newLoader({ table, signal, showServer }, command, optional, onReplies) {
+export function drawServerName({ label }) {
+    return label && element('div', { class: 'quiet' }, label);
+}
+
+// Returns {button, notice, refresh}. `refresh` sends `command` to each server, with those of the
+// `optional` ones that the user may run. It calls `onReplies` with a list of {server, replies},
+// which has a reply or undefined for each command. If all servers fail, the old data stays.
+// `notice` has the reasons.
+export function newLoader({ table, signal, servers, showServer }, command, optional, onReplies) {
     const notice = element('div', { role: 'status' });
     const loaded = element('span', { class: 'quiet number loaded' });
     // Behind a proxy, only the same connection can tell which server has replied.
@@ -45,21 +51,29 @@ export function newLoader({ table, signal, showServer }, command, optional, onRe
     const allowed = wanted.filter((words) => table.find(words)?.isAllowed);
     let newest = 0;
 
+    async function load({ base }) {
+        const [reply, ...others] = await run(0, [command, ...allowed], { signal, base });
+        if (reply instanceof ReplyError) {
+            throw reply;
+        }
+        const [info, ...rest] = wanted.map((words) => others[allowed.indexOf(words)])
+            .map((one) => (one instanceof ReplyError ? undefined : one));
+        return { id: String(info).match(/^raft_id:(\d+)/m)?.[1], replies: [reply, ...rest] };
+    }
+
     async function refresh() {
         const number = ++newest;
-        const [reply, ...others] = await run(0, [command, ...allowed], { signal })
-            .catch((refusal) => [refusal]);
+        const { replies, failures, error } = await servers().then((all) => askEach(all, load))
+            .catch((refusal) => ({ error: refusal }));
         if (signal.aborted || number !== newest) {
             return;
         }
-        show(notice, reply instanceof Error ? drawError(reply) : null);
-        if (!(reply instanceof Error)) {
-            const [info, ...rest] = wanted.map((words) => others[allowed.indexOf(words)])
-                .map((one) => (one instanceof ReplyError ? undefined : one));
-            const id = String(info).match(/^raft_id:(\d+)/m)?.[1];
+        show(notice, error ? drawError(error) : drawFailures(failures));
+        if (!error) {
+            const { id } = replies[0].reply;
             showServer(id && Number(id));
             show(loaded, `as of ${new Date().toLocaleTimeString()}`);
-            onReplies(reply, ...rest);
+            onReplies(replies.map(({ server, reply }) => ({ server, replies: reply.replies })));
         }
     }
 

@@ -39,8 +39,8 @@ async function confirmLogin(isForEtcd) {
 }
 
 // Returns the response, whose body has not been read yet.
-async function postOnce(query, body, signal, ticket) {
-    const response = await fetchResponse(`command?${query}`, { method: 'POST', body, signal,
+async function postOnce(path, body, signal, ticket) {
+    const response = await fetchResponse(path, { method: 'POST', body, signal,
         login: { ticket }, headers: { 'Content-Type': 'application/json' },
         referrerPolicy: 'same-origin', // With the page's policy, the Origin would be null.
     }).catch(() => null);
@@ -54,14 +54,15 @@ async function postOnce(query, body, signal, ticket) {
     return response;
 }
 
-async function post(query, request, signal) {
+async function post(query, request, { signal, base = '' } = {}) {
     const body = JSON.stringify(request);
     if (body.length > BODY_SIZE_MAX) {
         throw new Refusal(413, 'the request exceeds the console’s limit of 16 MiB');
     }
     for (;;) {
         try {
-            return await withTicket((ticket) => postOnce(query, body, signal, ticket));
+            return await withTicket((ticket) =>
+                postOnce(`${base}command?${query}`, body, signal, ticket));
         } catch (refusal) {
             if (refusal.status !== LOGIN_TOO_OLD) {
                 offerLogin(refusal, signal);
@@ -78,8 +79,8 @@ async function post(query, request, signal) {
 }
 
 // Returns when the connection ends, for whatever reason.
-async function exchange(query, commands, onReply, signal) {
-    const response = await post(query, commands.map((words) => words.map(escapeWord)), signal);
+async function exchange(query, commands, onReply, options) {
+    const response = await post(query, commands.map((words) => words.map(escapeWord)), options);
     const reader = response.body.getReader();
     const decoder = new ReplyDecoder();
     const read = () => reader.read().catch(() => ({ done: true }));
@@ -95,9 +96,10 @@ async function exchange(query, commands, onReply, signal) {
 }
 
 // Returns one reply for each command, in the forms of resp.js. An error reply is not thrown.
-export async function run(db, commands, { signal } = {}) {
+// `options` may have a `signal`, and the `base` of a server (servers.js).
+export async function run(db, commands, options) {
     const replies = [];
-    await exchange(`db=${db}`, commands, (reply) => replies.push(reply), signal);
+    await exchange(`db=${db}`, commands, (reply) => replies.push(reply), options);
     if (replies.length < commands.length) {
         const last = replies.at(-1);
         if (last instanceof ReplyError && /^multi$/i.test(commands[replies.length - 1][0])) {
@@ -109,8 +111,8 @@ export async function run(db, commands, { signal } = {}) {
 }
 
 // Calls `onReply` with each reply and message, until `signal` aborts.
-export async function stream(commands, onReply, signal, db = 0) {
-    await exchange(`db=${db}&stream=1`, commands, onReply, signal);
+export async function stream(commands, onReply, signal, base = '') {
+    await exchange('stream=1', commands, onReply, { signal, base });
     if (!signal?.aborted) {
         throw lostConnection();
     }
