@@ -60,7 +60,7 @@ const struct subcommand subcommand_table[] = {
             "\n"
             "If a member fails, the console continues with another one. A write is never sent\n"
             "twice: if its member is silent for --timeout, its outcome is reported as unknown.\n"
-            "The path /node/ID/ shows the console of one member.\n"
+            "The path /node/ID/ shows the console of one member; with shards, /node/SHARD.ID/.\n"
             "\n"
             "Exit status: 0 after Ctrl-C or SIGTERM; 1 the port is not available; 2 usage\n"
             "error; 3 no member can be reached, or the login failed.\n",

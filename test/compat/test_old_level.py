@@ -3,7 +3,10 @@
 import released  # puts test/lib into the path
 
 import resp
+import samples
+import shards_sample
 from cluster import Environment
+from console import EDITABLE, admitted_console
 from tap import Skip, expect, expect_equal, run, wait_until
 
 
@@ -50,6 +53,27 @@ def a_cached_script_is_invalidated_with_an_old_leader(env: Environment, release:
         expect_equal(client.ask("EVAL_RO", "return redis.call('GET', 'price')", 0), b"1")
         resp.ask(leader.client_address, "SET", "price", 2)
         expect_equal(client.receive(), [b"invalidate", None], "a flush")
+
+
+@released.case_for_each(timeout=90, since="834378b9")
+def the_console_shows_all_shards_and_explains_why_it_cannot_forward_a_write(env: Environment,
+                                                                            release: str) -> None:
+    samples.unpack(release, env.folder, "split")
+    shards = shards_sample.plain_cluster(env)
+    shards.clusters.append(shards_sample.child_of(env, shards))
+    for server in shards.servers:
+        server.arguments += EDITABLE
+    shards.start(assemble=False)
+    key = next(key for key in map(str, range(100)) if shards.ask(1, "EXISTS", key) == 0)
+    with admitted_console(env, shards.text) as console:
+        wait_until(lambda: console.request("/browse/keyspaces").status == 200, 30, "both shards")
+        expect_equal(console.get("/browse/keyspaces")["keyspaces"][0]["keys"],
+                     shards.ask(0, "DBSIZE") + shards.ask(1, "DBSIZE"))
+        reply = console.run(["SET", key, "v"])
+        expect(reply.startswith(b"-") and b"upgrade finish" in reply, "a refusal", reply)
+        expect_equal(shards.ask(1, "EXISTS", key), 0)
+        shards.succeed("upgrade", "finish")
+        expect_equal(console.run(["SET", key, "v"], ["GET", key]), b"+OK\r\n$1\r\nv\r\n")
 
 
 run()

@@ -1,5 +1,6 @@
 """The routes of the web console cover all shards, at any server."""
 
+import contextlib
 import json
 import os
 import sys
@@ -7,6 +8,7 @@ import time
 import urllib.error
 import urllib.parse
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -207,6 +209,57 @@ def the_owner_audits_the_writes_of_the_console(env: Environment) -> None:
                        for record in map(json.loads, file))
 
     wait_until(is_recorded, WAIT_S, "the record")
+
+
+@case(timeout=120)
+def edits_in_another_shard_stay_fenced(env: Environment) -> None:
+    shards = started(env, 2)
+    key, other = shards.key_of(1), shards.key_of(0)
+    revision = str(shards.ask(1, "KV.REVISION", key))
+    large = "x" * (5 * 1024 * 1024)
+    with admitted_console(env, shards.text) as console:
+        replies = console.run(["MULTI"], ["KV.FENCE", key, revision], ["KV.FENCE", other, "0"],
+                              ["DEL", key], ["EXEC"])
+        expect(b"-CROSSSLOT" in replies and b"-EXECABORT" in replies, "no effect", replies)
+        for value, outcome in (large, b"+OK\r\n"), ("late", b"_\r\n"):
+            replies = console.run(["MULTI"], ["KV.FENCE", key, revision], ["SET", key, value],
+                                  ["EXEC"])
+            expect(replies.endswith(outcome), "the outcome of EXEC", replies)
+    expect(shards.ask(1, "GET", key) == large.encode(), "only the first write is applied")
+
+
+@case(timeout=120)
+def browsing_another_shard_is_no_key_access(env: Environment) -> None:
+    shards = started(env, 2)
+    with admitted_console(env, shards.text) as console, shards.connect(1) as monitor:
+        expect_equal(monitor.ask("MONITOR"), b"OK")
+        for path in "keys", "memory", f"value?key={shards.key_of(1)}":
+            console.get("/browse/" + path)
+        shards.ask(1, "ECHO", "end")
+        expect(b'"end"' in monitor.receive(), "MONITOR shows nothing of the console")
+    expect(b"keyspace_hits:0\r" in shards.ask(1, "INFO", "stats"), "no hit is counted")
+
+
+@case(timeout=180)
+def listings_continue_through_failovers_and_abandoned_requests(env: Environment) -> None:
+    shards = Shards(env, 2, size=3).start()
+    keys = sorted(f"key{n}" for n in range(3000))
+    fill(shards, keys)
+    with admitted_console(env, shards.text) as console, ThreadPoolExecutor() as pool:
+        def list_all() -> list[str]:
+            with contextlib.closing(console.connect()) as abandoned:
+                abandoned.request("GET", "/browse/memory", headers=console.headers())
+            return [name for name, _ in names_of(pages_of(console, "/browse/keys?prefix="))]
+
+        for end in Server.kill, Server.terminate:
+            leader = shards.await_leader(1)
+            listings = [pool.submit(list_all) for _ in range(3)]
+            time.sleep(0.05)
+            end(leader)
+            for listing in listings:
+                expect_equal(listing.result(), keys)
+            leader.start()
+            shards.clusters[1].wait_settled()
 
 
 @case(timeout=900)

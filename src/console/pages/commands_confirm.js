@@ -45,9 +45,10 @@ export async function confirmDangerous(table, commands) {
             OF_SERVER.test(name) ? [element('br', {}), `It applies only to ${server}.`] : null);
     };
     const others = commands.length - SHOWN_MAX;
+    // With shards, a server's name in the title would suggest that only its shard is affected.
+    const place = id === undefined || shard !== undefined ? '' : ` on ${server}`;
     return confirmAction({
-        title: `Run ${formatAmount(commands.length, 'dangerous command')}` +
-            `${id === undefined ? '' : ` on ${server}`}?`,
+        title: `Run ${formatAmount(commands.length, 'dangerous command')}${place}?`,
         content: [
             commands.slice(0, SHOWN_MAX).map(drawOne),
             others > 0 ? element('p', {}, `And ${formatCount(others)} more.`) : null,

@@ -147,7 +147,7 @@ function drawSearchNote({ refusal }, { search = '' }) {
 
 function drawMissing({ missing = [] }) {
     const names = missing.map((shard) => `shard ${shard}`).join(' and ');
-    return missing.length === 0 ? null : element('p', { role: 'alert', class: 'refusal warning' },
+    return missing.length === 0 ? null : element('p', { role: 'alert', class: 'notice warning' },
         `This list is incomplete: the keys of ${names} are unavailable.`);
 }
 
