@@ -113,13 +113,6 @@ export function reachableUrl(http) {
     return isLocal(url) && (!isLocal(location) || url.host === location.host) ? null : url.href;
 }
 
-// The part of the path that names a shard in `kvapp console`, or ''.
-export const proxiedShardPath = () => /^\/shard\/\d+/.exec(location.pathname)?.[0] ?? '';
-
-// What the page knows about shards. login.js sets it once; `own` stays undefined without shards.
-// An element of `all` has `http` and `ranges` if the user may see them.
-export const shards = { own: undefined, all: [] };
-
 // `kvapp console` has one session for all members. Another proxy may serve several clusters under
 // one origin.
 const sessionKey = () =>
@@ -157,7 +150,7 @@ function replaceProxyPage({ status }) {
 // The address of the page may contain a password, with which fetch fails, so the URL is made
 // without it.
 export function fetchResponse(name, { login, ...options } = {}) {
-    const fields = Object.entries({ session: sessionId(), shard: shards.own, ...login })
+    const fields = Object.entries({ session: sessionId(), ...login })
         .filter(([, value]) => value !== undefined);
     return fetch(new URL(name, location.origin + location.pathname), {
         ...options,

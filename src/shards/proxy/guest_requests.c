@@ -1,6 +1,7 @@
 /*
  * KV.GUEST, with which a client's server gives a guest the state of that client's connection. It
- * takes effect in the order of the other requests, also within MULTI, and has no reply:
+ * takes effect in the order of the other requests, also within MULTI, and except for an inquiry
+ * (inquiry.h) has no reply:
  *
  *     KV.GUEST order number [argument...]      `order` is an enum guest_order
  */
@@ -29,6 +30,7 @@ void guest_set_context(struct guest *guest, uint32_t context)
     redis->database = redis->transaction.database = context & CONTEXT_DATABASE;
     redis->version = (context & CONTEXT_RESP3) != 0 ? 3 : 2;
     redis->is_no_touch = (context & CONTEXT_NO_TOUCH) != 0;
+    guest->connection->console.is_active = (context & CONTEXT_CONSOLE) != 0;
     if ((context & CONTEXT_TRACKED) != 0) {
         struct tracking_client *client = tracking_on(redis);
         client->is_opt_in = (context & CONTEXT_OPT_IN) != 0;
@@ -123,8 +125,13 @@ enum redis_taken guest_before(const struct handler_call *call)
     }
     uint64_t order;
     uint64_t number;
-    if (!redis_parse_number(call->request->arguments[1], &order) ||
-        !redis_parse_number(call->request->arguments[2], &number) || !obey(call, order, number)) {
+    const bool is_valid = redis_parse_number(call->request->arguments[1], &order) &&
+                          redis_parse_number(call->request->arguments[2], &number);
+    if (is_valid && order == GUEST_INQUIRY && call->request->count == FIRST_ARGUMENT + 1) {
+        call->redis->request.is_uncounted = true;
+        return inquiry_take(call, call->request->arguments[FIRST_ARGUMENT]);
+    }
+    if (!is_valid || !obey(call, order, number)) {
         return WITH_ERROR(REDIS_REJECTED, call->writer, "ERR syntax error");
     }
     call->redis->guest->control_count++;
