@@ -70,6 +70,7 @@ struct accidents {
     uint32_t disk_percent;     /* how many of them concern disks */
     uint64_t disks_after_us;   /* no disk is touched before this time */
     bool has_spoiled_founding; /* A disk was touched before the first acknowledged write. */
+    bool targets_founding;     /* A server is to be isolated when the first leader is elected. */
 
     bool has_ticket;
     uint64_t ticket_id;     /* 0: the ticket is blank */
@@ -436,6 +437,17 @@ static void have_accident(struct sim_event *event)
         simulation_draw_wide(simulation, run->interval_us / 100, run->interval_us));
 }
 
+/* Random accidents rarely fall between the first election and the first membership. */
+static void interrupt_founding(struct machine *machine)
+{
+    struct accidents *run = machine->run;
+    const struct kvapp_node *node = machine->base.node;
+    if (run->targets_founding && node != NULL && node->core.role == RAFT_LEADER) {
+        run->targets_founding = false;
+        isolate(&run->machines[(size_t)(machine + 1 - run->machines) % run->count]);
+    }
+}
+
 /* ---- the run ---- */
 
 static void begin(struct accidents *run)
@@ -452,6 +464,7 @@ static void begin(struct accidents *run)
     run->interval_us = simulation_draw_wide(simulation, SECOND_US, 16 * SECOND_US);
     run->disk_percent = (uint32_t)simulation_draw(simulation, 10, 90);
     run->disks_after_us = simulation_chance(simulation, 50) ? 0 : 4 * SECOND_US;
+    run->targets_founding = simulation_chance(simulation, 15);
     for (size_t i = 0; i < run->count; i++) {
         struct machine *machine = &run->machines[i];
         char host[16];
@@ -482,6 +495,7 @@ static void advance(struct accidents *run, uint64_t until_us)
            (host = sim_world_step(run->simulation.world, until_us)) != NULL) {
         run->simulation.step++;
         turn(&run->machines[sim_host_number(host)]);
+        interrupt_founding(&run->machines[sim_host_number(host)]);
     }
 }
 
