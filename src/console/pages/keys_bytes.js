@@ -1,13 +1,16 @@
 // Shows bytes as text, as formatted JSON, or in hex. Nothing here creates markup from data.
 import { element } from './common.js';
 
-// A valid UTF-8 sequence, a run of printable ASCII, or any other byte.
-const UNIT = new RegExp('[ -~]+|[\\xc2-\\xdf][\\x80-\\xbf]|' +
+// A run of printable ASCII, a run of valid UTF-8 sequences, or any other byte.
+const UNIT = new RegExp('[ -~]+|(?:[\\xc2-\\xdf][\\x80-\\xbf]|' +
     '(?:\\xe0[\\xa0-\\xbf]|\\xed[\\x80-\\x9f]|[\\xe1-\\xec\\xee\\xef][\\x80-\\xbf])[\\x80-\\xbf]|' +
-    '(?:\\xf0[\\x90-\\xbf]|[\\xf1-\\xf3][\\x80-\\xbf]|\\xf4[\\x80-\\x8f])[\\x80-\\xbf]{2}|[^]',
-'g');
+    '(?:\\xf0[\\x90-\\xbf]|[\\xf1-\\xf3][\\x80-\\xbf]|\\xf4[\\x80-\\x8f])[\\x80-\\xbf]{2})' +
+    '{1,4096}|[^]', 'g');
 // Controls, and characters that are invisible or reorder the text around them.
 const HIDDEN = new RegExp('[\\p{Cc}\\p{Cf}\\p{Zl}\\p{Zp}]', 'u');
+// An emoji whose joiners or tags are visible as its shape, or else one character.
+const GLYPH = new RegExp('\\p{RGI_Emoji_Tag_Sequence}|\\p{Extended_Pictographic}(?:' +
+    '[\\p{Emoji_Modifier}\\ufe0f]?\\u200d\\p{Extended_Pictographic})+|.', 'gsv');
 // The first bytes of a UTF-8 sequence, at the end of the input.
 const PARTIAL = /(?:[\xc2-\xdf]|[\xe0-\xef][\x80-\xbf]?|[\xf0-\xf4][\x80-\xbf]{0,2})$/;
 const JSON_TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"?|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s"{}[\],:]+/g;
@@ -17,6 +20,7 @@ const ARGUMENTS_MAX = 8192; // of one function call
 const HEX_ROW = 16;
 
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
+const encoder = new TextEncoder();
 const HEX = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'));
 const escapeAll = (bytes) => Array.from(bytes, (byte) => `\\x${hexOf(byte)}`).join('');
 
@@ -59,15 +63,22 @@ export function wholeCharacters(bytes, hasMore, before = '') {
 // Returns runs of {text, isEscaped}. Bytes that are not visible text become \xNN.
 function runsOf(bytes, keepsLines) {
     const runs = [];
-    for (const unit of bytes.match(UNIT) ?? []) {
-        const isAscii = unit < '\x80';
-        const text = isAscii || unit.length === 1 ? unit : decodeUtf8(unit);
-        const isEscaped = (!isAscii && unit.length === 1) ||
-            (HIDDEN.test(text) && !(keepsLines && (unit === '\n' || unit === '\t')));
-        if (runs.length === 0 || runs[runs.length - 1].isEscaped !== isEscaped) {
+    function add(text, isEscaped) {
+        if (runs.at(-1)?.isEscaped !== isEscaped) {
             runs.push({ text: '', isEscaped });
         }
-        runs[runs.length - 1].text += isEscaped ? escapeAll(unit) : text;
+        runs.at(-1).text += isEscaped ? escapeAll(text) : text;
+    }
+    for (const unit of bytes.match(UNIT) ?? []) {
+        if (unit < '\x80' || unit.length === 1) {
+            add(unit, /[^ -~]/.test(unit) && !(keepsLines && (unit === '\n' || unit === '\t')));
+            continue;
+        }
+        const text = decodeUtf8(unit);
+        for (const glyph of HIDDEN.test(text) ? text.match(GLYPH) : [text]) {
+            const isHidden = HIDDEN.test(String.fromCodePoint(glyph.codePointAt(0)));
+            add(isHidden ? bytesOfArray(encoder.encode(glyph)) : glyph, isHidden);
+        }
     }
     return runs;
 }
@@ -143,9 +154,10 @@ export function formatsOf(bytes) {
     if (isJson(bytes)) {
         return ['JSON', 'text', 'hex'];
     }
-    const escaped = runsOf(bytes.slice(0, 1024), true).filter((run) => run.isEscaped)
-        .reduce((sum, run) => sum + run.text.length / 4, 0);
-    return escaped > Math.min(bytes.length, 1024) / 4 ? ['hex', 'text'] : ['text', 'hex'];
+    // Invisible characters of valid text, such as direction marks, do not make it binary.
+    const start = bytes.slice(0, 1024);
+    const odd = (start.match(UNIT) ?? []).filter((unit) => /^[^\t\n\r -~]$/.test(unit));
+    return odd.length > start.length / 4 ? ['hex', 'text'] : ['text', 'hex'];
 }
 
 // `offset` is the position of the bytes in their value.
