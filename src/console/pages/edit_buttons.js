@@ -8,6 +8,7 @@ import { firstSession } from './login.js';
 
 const TRANSACTION = ['multi', 'exec', 'kv.fence', 'kv.revision', 'pexpiretime'];
 const COPY = ['dump', 'restore'];
+const ELEMENT = ['llen', 'lindex', 'lpos'];
 
 // The Redis commands that each action needs besides TRANSACTION.
 const NEEDS = {
@@ -17,11 +18,12 @@ const NEEDS = {
     addMember: ['sismember', 'sadd'], editMember: ['sismember', 'sadd', 'srem'],
     deleteMember: ['sismember', 'srem'],
     editScore: ['zscore', 'zadd'], deleteScore: ['zscore', 'zrem'],
-    addElement: ['llen', 'lindex', 'lpush', 'rpush'], editElement: ['lindex', 'lset'],
-    deleteElement: ['llen', 'lindex', 'lpop', 'rpop', 'lset', 'lrem'],
+    addElement: [...ELEMENT, 'lpush', 'rpush'], editElement: [...ELEMENT, 'lset'],
+    deleteElement: [...ELEMENT, 'lpop', 'rpop', 'lset', 'lrem'],
     addEntry: ['xrevrange', 'xadd'], deleteEntry: ['xrange', 'xdel'],
     acknowledge: ['xpending', 'xack'], claim: ['xpending', 'xclaim'],
-    editJson: ['json.get', 'json.set'], deleteJson: ['json.get', 'json.del', 'json.arrlen'],
+    editJson: ['json.get', 'json.set', 'json.arrlen'],
+    deleteJson: ['json.get', 'json.del', 'json.arrlen'],
     appendJson: ['json.get', 'json.arrlen', 'json.arrinsert'],
     addItem: ['bf.add'], editSuggestion: ['ft.sugadd'], deleteSuggestion: ['ft.sugdel'],
     deleteKeys: ['scan', 'del'],

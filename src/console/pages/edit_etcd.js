@@ -6,8 +6,8 @@ import { Refusal } from './common.js';
 
 export const NO_LEASE = '0';
 
-const leaseText = ({ lease }) => (lease === NO_LEASE ? 'none'
-    : BigInt.asUintN(64, BigInt(lease)).toString(16).padStart(16, '0'));
+const leaseText = ({ lease }) => (lease === NO_LEASE ? 'never'
+    : `with lease ${BigInt.asUintN(64, BigInt(lease)).toString(16).padStart(16, '0')}`);
 
 const kinds = {
     value: { identity: ['value'], label: () => 'value', text: ({ value }) => value },
@@ -30,18 +30,27 @@ export async function readKeys(keys, revision) {
     return responses.map(({ response_range: range }) => range.kvs?.[0]);
 }
 
-async function load(db, parts) {
-    const keys = await readKeys(parts.map(({ key }) => key));
-    return { states: keys.map(stateOf),
-        fences: parts.map(({ key }, at) => [key, keys[at]?.mod_revision ?? 0]) };
+export async function hasLeaseEnded(lease) {
+    // The gateway omits a TTL of 0, which a lease has during its last second.
+    return (await callEtcd('lease/timetolive', { ID: lease })).TTL < 0;
+}
+
+async function load(db, places) {
+    const keys = [...new Set(places.map(({ key }) => key))];
+    const found = await readKeys(keys);
+    return { states: places.map(({ key }) => stateOf(found[keys.indexOf(key)])),
+        fences: keys.map((key, at) => [key, found[at]?.mod_revision ?? 0]) };
 }
 
 // An edit of the value keeps the current lease, and an edit of the lease keeps the current value.
-async function commit({ parts }, { states, fences }, goals) {
-    const after = goals.map((goal, at) => {
+async function commit({ parts, guards, keyExpires, appliesExpiry }, { states, fences }, goals) {
+    const written = goals.map((goal, at) => {
         const changed = kinds[parts[at].slot.kind].identity.map((name) => [name, goal?.[name]]);
-        return goal && { lease: NO_LEASE, ...goal, ...states[at], ...Object.fromEntries(changed) };
+        return goal && { lease: NO_LEASE, ...goal, ...states[at], ...Object.fromEntries(changed),
+            ...appliesExpiry && { lease: keyExpires } };
     });
+    const after = [...written,
+        ...guards.map(({ key }) => written[parts.findIndex((part) => part.key === key)])];
     const request = { compare: fences.map((fence) => isUnchanged(...fence)),
         success: parts.map(({ key }, at) => writeOf(key, after[at])) };
     const { succeeded } = await callEtcd('kv/txn', request).catch((refusal) => {
@@ -51,4 +60,8 @@ async function commit({ parts }, { states, fences }, goals) {
     return succeeded ? { before: states, after } : null;
 }
 
-export const etcdStore = { kinds, load, commit };
+export const etcdStore = {
+    kinds, expiryKind: 'lease', load, commit,
+    expiryOf: (state) => (state?.lease === NO_LEASE ? undefined : state?.lease),
+    hasEnded: (db, lease) => hasLeaseEnded(lease),
+};

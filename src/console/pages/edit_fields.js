@@ -1,7 +1,7 @@
 // The input fields of the edit forms. A field is {node, read}, and `read` throws if the input is
 // invalid. What the user leaves unchanged is read back byte for byte.
 import { element, formatBytes } from './common.js';
-import { scoreOf } from './edit_slots.js';
+import { checkJsonNumbers, typedScoreOf } from './edit_numbers.js';
 import { bytesOfText } from './keys_api.js';
 import { compactJson, decodeUtf8, hexOf, indentJson, isBinary } from './keys_bytes.js';
 
@@ -72,7 +72,7 @@ function parsedField(title, input, text, parse, advice) {
 }
 
 export function scoreField(score = '0') {
-    return parsedField('Score', element('input', PLAIN), score, scoreOf,
+    return parsedField('Score', element('input', PLAIN), score, typedScoreOf,
         'the score must be a number, inf or -inf');
 }
 
@@ -85,6 +85,7 @@ export function jsonField(bytes = '') {
         } catch ({ message }) {
             throw new Error(`this is not valid JSON: ${message}`);
         }
+        checkJsonNumbers(typed);
         return compactJson(bytesOfText(typed));
     });
 }

@@ -3,7 +3,7 @@
 // day, at a logout, or when it has been undone.
 //
 // An entry is {id, owner, time, db, title, key, undo}: `undo` is the inverse edit, or null. A
-// deletion of many keys has their `count` instead, and their values are in numbered chunks.
+// deletion of many keys has their values in numbered chunks instead, and their `count`.
 import { UNDO_DATABASE, firstSession } from './login.js';
 
 const LIFETIME_MS = 24 * 60 * 60 * 1000;
@@ -72,14 +72,15 @@ export async function store(entry) {
 }
 
 // The edit has been saved, so a failure here only costs its undo. `undoneId` is the entry that the
-// edit has reverted, if any.
+// edit has reverted, if any. An undo has an `undo` of its own only if it replaced later writes.
 export async function remember(entry, undoneId) {
     let detail = { ...entry, undo: null, count: 0, isUndo: undoneId !== undefined };
     try {
         if (undoneId !== undefined) {
             await drop(undoneId);
-        } else if (entry.undo !== null) {
-            detail = await store(entry);
+        }
+        if (entry.undo !== null) {
+            detail = { ...await store(entry), isUndo: detail.isUndo };
         }
     } catch ({ message }) {
         detail.problem = message;

@@ -2,13 +2,14 @@
 import { callEtcd } from './commands_api.js';
 import { element, formatType } from './common.js';
 import { ADDING_ACTIONS, loadTime, permissions } from './edit_buttons.js';
+import { describeKey, loadLastId } from './edit_contents.js';
 import { NO_LEASE, readKeys, stateOf } from './edit_etcd.js';
 import { VALUE_SIZE_MAX, bytesField, durationField } from './edit_fields.js';
 import { ADDITIONS, formOf, loadPart, nameField, whyNoCopy } from './edit_forms.js';
 import { loadStates } from './edit_save.js';
 import { KINDS } from './edit_slots.js';
-import { bytesOfText } from './keys_api.js';
-import { factsOf, formatDuration } from './keys_list.js';
+import { decode } from './keys_api.js';
+import { formatDuration } from './keys_list.js';
 
 function requireName(name) {
     if (name === '') {
@@ -77,9 +78,13 @@ export const REDIS_KEY_FORMS = {
             permissions.ofKey.allows('editString');
         const warning = isText ? null : whyNoCopy(open);
         const kind = isText ? 'string' : warning ? 'revision' : 'whole';
-        const part = await loadPart(open, { kind });
+        const part = await loadPart(open, { kind, type: open.type });
+        // These are read after the state, so its fence covers them.
         const shown = isText ? undefined
-            : { before: bytesOfText(`${formatType(open.type)} · ${factsOf(open)}`), after: null };
+            : { before: (await describeKey(open.db, open.key)).text, after: null };
+        if (kind === 'whole' && open.type === 'stream') {
+            part.slot.lastId = await loadLastId(open.db, open.key);
+        }
         return formOf(open, 'Delete', [], () => [{ ...part, after: null, shown }],
             { verb: 'Delete', warning });
     },
@@ -89,6 +94,19 @@ export const REDIS_KEY_FORMS = {
 async function leaseFor(ms) {
     return { lease: ms === Infinity ? NO_LEASE
         : (await callEtcd('lease/grant', { TTL: Math.ceil(ms / 1000) })).ID };
+}
+
+// A row brings its `value` if the page has all of it. Otherwise this reads the last revision at
+// which the version was current, since a compaction may have removed the earlier ones.
+async function loadVersion(key, { revision, until, value }) {
+    if (value !== undefined) {
+        return decode(value);
+    }
+    const [found] = await readKeys([key], until - 1).catch((refusal) => {
+        throw !refusal.message.includes('compacted') ? refusal : new Error(
+            `revision ${revision} has been compacted, so its value is no longer stored`);
+    });
+    return stateOf(found).value;
 }
 
 export const ETCD_FORMS = {
@@ -111,11 +129,13 @@ export const ETCD_FORMS = {
         const part = await loadPart(open, { kind: 'value' });
         return formOf(open, 'Delete', [], () => [{ ...part, after: null }], { verb: 'Delete' });
     },
-    async restoreVersion(open, { revision }) {
+    async restoreVersion(open, version) {
         const part = { key: open.key, slot: { kind: 'value' } };
-        const { value } = stateOf((await readKeys([open.key], revision))[0]);
+        const value = await loadVersion(open.key, version);
         const [before] = await loadStates(open.db, [part]);
-        return formOf(open, `Restore revision ${revision} of`, [],
-            () => [{ ...part, before, after: { value } }], { verb: 'Restore' });
+        const warning = before === null && version.lease !== undefined
+            ? 'This version had a lease. The restored key has none, so it does not expire.' : null;
+        return formOf(open, `Restore revision ${version.revision} of`, [],
+            () => [{ ...part, before, after: { value } }], { verb: 'Restore', warning });
     },
 };

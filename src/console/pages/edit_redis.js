@@ -1,6 +1,7 @@
 // Reads and writes the parts of an edit in a Redis database. edit_save.js describes the interface.
 import { run } from './commands_api.js';
 import { Refusal } from './common.js';
+import { loadTime } from './edit_buttons.js';
 import { KINDS } from './edit_slots.js';
 import { decodeUtf8 } from './keys_bytes.js';
 import { ReplyError } from './resp.js';
@@ -25,65 +26,64 @@ export function throwError(replies) {
 }
 
 const kindOf = ({ slot }) => KINDS[slot.kind];
-const readsOf = (part) => kindOf(part).read(part.key, part.slot);
+const beforeOf = ({ before }) => before;
+const readsOf = (places, expected) =>
+    places.map((place, at) => kindOf(place).read(place.key, place.slot, expected[at]));
 
-// Takes the replies of each part's reads from the front of the list.
-function takeStates(parts, replies) {
-    return parts.map((part) => {
-        const own = replies.splice(0, readsOf(part).length);
+// Takes the replies of each place's reads from the front of the list.
+function takeStates(places, expected, replies) {
+    return readsOf(places, expected).map(({ length }, at) => {
+        const own = replies.splice(0, length);
         if (own.some((reply) => isError(reply) && MISMATCH.test(reply.message))) {
             return { isForeign: true };
         }
         throwError(own);
-        return kindOf(part).stateOf(own);
+        return kindOf(places[at]).stateOf(own, places[at].slot, expected[at]);
     });
 }
 
-// The revisions are read first, so a fence on them also covers the other reads. Expiry times are
-// optional, since the user may not be allowed to read them.
-async function load(db, parts) {
-    const keys = [...new Set(parts.map(({ key }) => key))];
-    const expiring = parts.filter((part) => kindOf(part).expiry);
-    const replies = await run(db, [...keys.map((key) => ['KV.REVISION', key]),
-        ['PEXPIRETIME', keys[0]], ...parts.flatMap(readsOf),
-        ...expiring.map((part) => kindOf(part).expiry(part.key, part.slot))]);
+// The revisions are read first, so a fence on them also covers the other reads.
+async function load(db, places) {
+    const keys = [...new Set(places.map(({ key }) => key))];
+    const expected = places.map(beforeOf);
+    const replies = await run(db,
+        [...keys.map((key) => ['KV.REVISION', key]), ...readsOf(places, expected).flat()]);
     const revisions = replies.splice(0, keys.length);
-    const [keyExpires] = replies.splice(0, 1);
     throwError(revisions);
-    const states = takeStates(parts, replies);
-    expiring.forEach((part, at) => {
-        const state = states[parts.indexOf(part)];
-        if (state !== null && !isError(replies[at])) {
-            [state.expires] = replies[at];
-        }
-    });
-    return { states, fences: keys.map((key, at) => [key, revisions[at] ?? 0]),
-        keyExpires: isError(keyExpires) ? undefined : keyExpires };
+    return { states: takeStates(places, expected, replies),
+        fences: keys.map((key, at) => [key, revisions[at] ?? 0]) };
 }
 
-// A key disappears with its last element, and so does its expiry time. A renamed key keeps it.
-function restoreExpiry({ keyExpires }, { fences: [[key, revision], renamed] }) {
-    return revision === 0 && keyExpires > 0 && !renamed ? [['PEXPIREAT', key, keyExpires]] : [];
+// A key that comes back gets its old expiry time. A renamed key has kept it.
+function restoreExpiry({ keyExpires, appliesExpiry }, { fences: [[key, revision], renamed] }) {
+    return (revision === 0 || appliesExpiry) && keyExpires > 0 && !renamed
+        ? [['PEXPIREAT', key, keyExpires]] : [];
 }
 
 async function commit(edit, current, goals, isFenced) {
-    const { db, parts } = edit;
-    const reads = parts.flatMap(readsOf);
-    const head = isFenced ? current.fences.map((fence) => ['KV.FENCE', ...fence]) : reads;
+    const { db, parts, guards } = edit;
+    const places = [...parts, ...guards];
+    const head = isFenced ? current.fences.map((fence) => ['KV.FENCE', ...fence])
+        : readsOf(places, []).flat();
+    const tail = readsOf(places, goals).flat();
     // Additions come first, so that the key does not disappear in between.
     const order = [...parts.keys()].sort((one, other) => !goals[one] - !goals[other]);
-    const writes = order.flatMap((at) =>
-        kindOf(parts[at]).write(parts[at].key, parts[at].slot, current.states[at], goals[at]));
+    const writes = order.flatMap((at) => kindOf(parts[at])
+        .write(parts[at].key, parts[at].slot, current.states[at], goals[at], isFenced));
     const replies = await run(db,
-        [['MULTI'], ...head, ...writes, ...restoreExpiry(edit, current), ...reads, ['EXEC']]);
+        [['MULTI'], ...head, ...writes, ...restoreExpiry(edit, current), ...tail, ['EXEC']]);
     const results = replies.pop();
     throwError([...replies, results]);
     if (results === null) {
         return null;
     }
     throwError(results.slice(head.length, head.length + writes.length));
-    const after = takeStates(parts, results.splice(-reads.length));
-    return { before: isFenced ? current.states : takeStates(parts, results), after };
+    const after = takeStates(places, goals, results.splice(-tail.length));
+    return { before: isFenced ? current.states : takeStates(places, [], results), after };
 }
 
-export const redisStore = { kinds: KINDS, load, commit };
+export const redisStore = {
+    kinds: KINDS, expiryKind: 'expiry', load, commit,
+    expiryOf: (state) => (state?.expires > 0 ? state.expires : undefined),
+    hasEnded: async (db, expires) => expires <= await loadTime(db),
+};

@@ -3,26 +3,50 @@
 // A slot is {kind, ...}, such as {kind: 'field', name}. Its state is an object, or null if it does
 // not exist. Both are plain data, so that the undo history can store them. A kind has:
 //
-//     read(key, slot)             the commands that read the state
-//     stateOf(replies)            the state from their replies
+//     read(key, slot, expected)   the commands that read the state
+//     stateOf(replies, ...)       the state from their replies, the slot and the expected state
 //     identity                    the members of the state that tell whether it has changed
-//     write(key, slot, from, to)  the commands that lead from one state to another
+//     write(key, slot, from, to)  the commands that lead from one state to another. They
+//                                 must not create the key if a fifth argument, isFenced, is false
 //     label(slot), text(state)    bytes that show them
-//     expiry(key, slot)           optional: a command whose reply becomes `expires` of the state
 //     isSafeUnfenced(from, to)    optional: the write cannot overwrite anything
 //     undo(part)                  optional: the inverse, if swapping the states does not make it
-//     isPosition                  optional: an edit inserts or removes an element here
+//     isPosition                  optional: an edit inserts or removes an element here. Its `after`
+//                                 has the `step` by which the length changes
 //     undoNeeds                   optional: its commands, if they depend on the state at the save
 import { formatAmount, formatBytes } from './common.js';
+import { scoreOf } from './edit_numbers.js';
 import { indentJson } from './keys_bytes.js';
 import { formatMoment } from './keys_list.js';
+
+export const UNIQUE = 'unique';
+const TWINS_MAX = 100;
+const SOUGHT_SIZE_MAX = 1024 * 1024; // A request must have room for the value twice.
 
 const valueOf = ([value]) => (value === null ? null : { value });
 const expireField = (key, name, expires) =>
     (expires > 0 ? [['HPEXPIREAT', key, expires, 'FIELDS', 1, name]] : []);
 
+// An index does not identify an element, since each pop shifts the others. So the state has
+// `twins`: UNIQUE if no other element is equal, and otherwise the positions of the equal ones and
+// the list's length. A unique element is followed to its current `index`.
+function readElement(key, { index }, expected) {
+    const isSought = expected?.value?.length <= SOUGHT_SIZE_MAX;
+    return [['LLEN', key], ['LINDEX', key, index],
+        ...isSought ? [['LPOS', key, expected.value, 'COUNT', TWINS_MAX]] : []];
+}
+
+function elementOf([length, value, found = []], { index }, expected) {
+    if (found.length === 1 && expected.twins === UNIQUE) {
+        return { length, value: expected.value, twins: UNIQUE,
+            index: index < 0 ? found[0] - length : found[0] };
+    }
+    const twins = found.length === 1 ? UNIQUE : `${found} of ${length}`;
+    return { length, value, twins: typeof expected?.value === 'string' ? twins : undefined };
+}
+
 // Lists have no commands that insert or remove by index, so these mark the place first.
-function spliceList(key, index, from, to) {
+function spliceList(key, { index }, from, to, isFenced) {
     const marker = `kvapp console ${crypto.getRandomValues(new Uint32Array(4)).join('-')}`;
     const [near, far] = index < 0 ? ['R', 'L'] : ['L', 'R'];
     const distance = index < 0 ? -1 - index : index;
@@ -31,7 +55,7 @@ function spliceList(key, index, from, to) {
             : [['LSET', key, index, marker], ['LREM', key, index < 0 ? -1 : 1, marker]];
     }
     if (distance === 0 || distance >= from.length) {
-        return [[`${distance === 0 ? near : far}PUSH`, key, to.value]];
+        return [[`${distance === 0 ? near : far}PUSH${isFenced ? '' : 'X'}`, key, to.value]];
     }
     return [['LSET', key, index, marker],
         ['LINSERT', key, index < 0 ? 'AFTER' : 'BEFORE', marker, to.value],
@@ -49,17 +73,31 @@ function entryText({ fields }) {
     return fields.map((word, at) => `${word}${at % 2 === 0 ? ': ' : '\n'}`).join('').slice(0, -1);
 }
 
-// The undo of an insertion or removal shows only that element.
+// An insertion is undone wherever its element is by now, and a removal only at the same place.
 function undoSplice({ key, slot, before, after }) {
-    const shown = after.length < before.length ? { before: null, after: before.value }
-        : { before: after.value, after: null };
-    return { key, slot, before: after, after: before, shown };
+    return after.length < before.length
+        ? insertionOf({ key, slot, before: after }, before.value)
+        : removalOf({ key, slot, before: after });
 }
+
+export function insertionOf(part, value) {
+    return { ...part, after: { step: 1, value }, shown: { before: null, after: value } };
+}
+
+// Returns the part that removes the element which a position holds. A list's `twins` replace its
+// length, so that pushes and pops elsewhere are no conflict.
+export function removalOf({ before, ...part }) {
+    return { ...part, before: { ...before, length: before.twins ? undefined : before.length },
+        after: { step: -1 }, shown: { before: before.value, after: null } };
+}
+
+export const restoration = (key, dump, expires) =>
+    ['RESTORE', key, expires > 0 ? expires : 0, dump, 'REPLACE', 'ABSTTL'];
 
 const positionLabel = (index) =>
     ({ 0: 'first element', [-1]: 'last element' }[index] ?? `element ${index}`);
-const positionText = ({ length, value }) =>
-    `${formatAmount(length, 'element')}${value === null ? '' : `, here:\n${value}`}`;
+const positionText = ({ length, value }) => (length === undefined ? value
+    : `${formatAmount(length, 'element')}${value === null ? '' : `, here:\n${value}`}`);
 
 export const KINDS = {
     string: {
@@ -71,12 +109,12 @@ export const KINDS = {
         text: ({ value }) => value,
     },
     field: {
-        read: (key, { name }) => [['HGET', key, name]],
-        expiry: (key, { name }) => ['HPEXPIRETIME', key, 'FIELDS', 1, name],
-        stateOf: valueOf,
-        identity: ['value'],
+        read: (key, { name }) => [['HGET', key, name], ['HPEXPIRETIME', key, 'FIELDS', 1, name]],
+        stateOf: ([value, [expires]]) => (value === null ? null : { value, expires }),
+        identity: ['value', 'expires'],
         write: (key, { name }, from, to) => (to === null ? [['HDEL', key, name]]
-            : [['HSET', key, name, to.value], ...expireField(key, name, (from ?? to).expires)]),
+            : [['HSET', key, name, to.value],
+                ...expireField(key, name, from?.expires > 0 ? from.expires : to.expires)]),
         label: ({ name }) => `field ${name}`,
         text: ({ value }) => value,
     },
@@ -99,19 +137,22 @@ export const KINDS = {
     },
     // An element of a list, which is replaced.
     element: {
-        read: (key, { index }) => [['LINDEX', key, index]],
-        stateOf: valueOf,
-        identity: ['value'],
+        read: readElement,
+        stateOf: (...found) => {
+            const state = elementOf(...found);
+            return state.value === null ? null : state;
+        },
+        identity: ['value', 'twins'],
         write: (key, { index }, from, to) => [['LSET', key, index, to.value]],
         label: ({ index }) => `element ${index}`,
         text: ({ value }) => value,
     },
     // A place in a list, where an element is inserted or removed.
     position: {
-        read: (key, { index }) => [['LLEN', key], ['LINDEX', key, index]],
-        stateOf: ([length, value]) => ({ length, value }),
-        identity: ['length', 'value'],
-        write: (key, { index }, from, to) => spliceList(key, index, from, to),
+        read: readElement,
+        stateOf: elementOf,
+        identity: ['length', 'value', 'twins'],
+        write: spliceList,
         isSafeUnfenced: (from, to, { index }) => to.length > from.length && [0, -1].includes(index),
         undoNeeds: ['lpush', 'rpush', 'lpop', 'rpop', 'lset', 'linsert'],
         undo: undoSplice,
@@ -150,7 +191,8 @@ export const KINDS = {
         read: (key) => [['XREVRANGE', key, '+', '-', 'COUNT', 1]],
         stateOf: entryOf,
         identity: ['id', 'fields'],
-        write: (key, slot, from, to) => [['XADD', key, '*', ...to.fields]],
+        write: (key, slot, from, to, isFenced) => [
+            ['XADD', key, ...isFenced ? [] : ['NOMKSTREAM'], '*', ...to.fields]],
         isSafeUnfenced: () => true,
         undo: ({ key, after }) =>
             ({ key, slot: { kind: 'entry', id: after.id }, before: after, after: null }),
@@ -208,8 +250,7 @@ export const KINDS = {
         stateOf: ([dump, expires]) => (dump === null ? null : { dump, expires }),
         identity: ['dump'],
         write: (key, slot, from, to) => (to === null ? [['DEL', key]] : to.commands ??
-            [['RESTORE', key, Math.max(0, Number((from ?? to).expires)), to.dump, 'REPLACE',
-                'ABSTTL']]),
+            [restoration(key, to.dump, (from ?? to).expires)]),
         undoNeeds: ['restore', 'del'],
         label: () => 'whole key',
         text: ({ dump }) => `a value of ${formatBytes(dump.length)}`,
@@ -225,9 +266,3 @@ export const KINDS = {
         text: ({ revision }) => `the value at revision ${revision}`,
     },
 };
-
-// Returns one spelling for each number that Redis accepts as a score, or null for other text.
-export function scoreOf(text) {
-    const number = Number(text.trim().replace(/^([+-]?)inf$/i, '$1Infinity') || NaN);
-    return Number.isNaN(number) ? null : String(number).replace('Infinity', 'inf');
-}

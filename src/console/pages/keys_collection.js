@@ -30,15 +30,19 @@ function headsOf(type, [first]) {
     return TYPES[type]?.heads ?? [label, 'value'];
 }
 
-// A name must be complete. Otherwise edit_forms.js looks the element up by its rank.
-function drawButtons(type, { item, fingerprint, name, score, value }, { order }) {
+// A name must be complete. Otherwise edit_forms.js looks the element up by its rank. A list's
+// element is named by its value if no other row is equal.
+function drawButtons({ type, items }, { item, fingerprint, name, score, value }, { order }) {
     const noun = { hash: 'Field', set: 'Member', zset: 'Score', list: 'Element',
         [SUGGESTIONS_TYPE]: 'Suggestion' }[type];
     if (noun === undefined || (name !== undefined && isCut(name))) {
         return null;
     }
+    const isNamed = !isCut(value) &&
+        items.every((other) => other.fingerprint !== fingerprint || other.item === item);
     const subject = type === 'list' || (name === undefined && isCut(value))
-        ? { item, order, fingerprint } : { name: (name ?? value).bytes, size: value.size };
+        ? { item, order, fingerprint, value: isNamed ? value.bytes : undefined }
+        : { name: (name ?? value).bytes, size: value.size };
     if (type !== SUGGESTIONS_TYPE) {
         return [actionButton('edit', `edit${noun}`, subject),
             actionButton('delete', `delete${noun}`, subject)];
@@ -64,7 +68,7 @@ function drawElements({ type, items }, state) {
             actions: [ttl === undefined ? null
                 : element('span', { title: expiryOf(one) },
                     `TTL ${formatDuration(ttl).split(' ')[0]}`),
-            link(whole, {}, 'open'), drawButtons(type, one, state)],
+            link(whole, {}, 'open'), drawButtons({ type, items }, one, state)],
         };
     }), state);
 }

@@ -13,6 +13,7 @@ import { keyState } from './keys_rows.js';
 const PAGE_ITEMS = 100; // of the server's responses, at most
 const EXPANDED_MAX = 20; // Each refresh needs a request for each expanded container.
 const SUMMARY_SIZE = 200; // more bytes than fit on a line
+const FIRST_ELEMENT = /^\$(?:\.\w+|\["(?:[^"\\]|\\[^])*"\])*\[\d+\]$/;
 const LAST_STEP = /(?:\.\w+|\[\d+\]|\["(?:[^"\\]|\\[^])*"\])$/;
 
 // ---- expanded rows ----
@@ -44,15 +45,17 @@ function withRow(state, expanded, path, from) {
 
 // ---- loading ----
 
-// Adds `page` to each expanded container. One that a write has just removed gets none.
-async function loadExpanded({ items = [] }, state, expanded, signal) {
+// Adds `page` to each expanded container. One that a write has just removed gets none. Also hands
+// down `start`, for drawButtons.
+async function loadExpanded({ items = [] }, state, expanded, signal, start) {
     const { db, key } = state;
     for (const item of items) {
         const path = decode(item.path);
+        item.start = start ?? (FIRST_ELEMENT.test(path) ? item.summary : undefined);
         if (item.children > 0 && expanded.has(path)) {
             item.page = await unless(404,
                 ask('document', { db, key, path, from: expanded.get(path) }, signal), () => ({}));
-            await loadExpanded(item.page, state, expanded, signal);
+            await loadExpanded(item.page, state, expanded, signal, item.start);
         }
     }
 }
@@ -76,20 +79,23 @@ function copyPath({ currentTarget }) {
     navigator.clipboard?.writeText(code.dataset.path).catch(() => {});
 }
 
-function drawButtons(kind, path) {
-    return [actionButton('Edit…', 'editJson', { path }),
-        kind === 'object' ? actionButton('Add member…', 'editJson', { path, isNew: true }) : null,
-        kind === 'array' ? actionButton('Append…', 'appendJson', { path }) : null,
-        path === '$' ? null : actionButton('Delete…', 'deleteJson', { path })];
+// `start` is the shown text of the outermost array element on the path, if the page has it.
+function drawButtons(kind, path, start) {
+    const subject = { path, start };
+    return [actionButton('Edit…', 'editJson', subject),
+        kind === 'object' ? actionButton('Add member…', 'editJson', { ...subject, isNew: true })
+            : null,
+        kind === 'array' ? actionButton('Append…', 'appendJson', subject) : null,
+        path === '$' ? null : actionButton('Delete…', 'deleteJson', subject)];
 }
 
-function drawPath({ kind, path, positional }, ...actions) {
+function drawPath({ kind, path, positional, start }, ...actions) {
     return element('p', { class: 'path' }, positional
         ? element('span', { class: 'quiet' }, 'The path is too long to show.')
         : [element('code', { class: 'bytes', 'data-path': decodeURIComponent(path) },
             drawText(decode(path))),
         element('button', { type: 'button', click: copyPath }, 'Copy path'),
-        drawButtons(kind, decode(path))], actions);
+        drawButtons(kind, decode(path), start)], actions);
 }
 
 function goToPath(event) {

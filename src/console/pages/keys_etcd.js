@@ -4,7 +4,7 @@ import { actionButton } from './edit_buttons.js';
 import { link } from './keys_api.js';
 import { drawDiff } from './keys_diff_view.js';
 import { formatMoment } from './keys_list.js';
-import { drawWarning, drawWhole, quiet } from './keys_range.js';
+import { drawWarning, drawWhole, isCut, quiet } from './keys_range.js';
 import { drawPager, drawRows, keyState, pill, valueRow } from './keys_rows.js';
 
 const nameOf = ({ version, revision }) => `version ${version} (revision ${revision})`;
@@ -32,9 +32,9 @@ function drawChange({ older, newer, diff }, state) {
 }
 
 function versionRow(one, { older, newer }, state, isDeleted) {
-    const { id, revision, version, until } = one;
+    const { id, revision, version, until, lease, value } = one;
     const whole = { ...keyState(state), item: revision };
-    const { summary, detail } = valueRow(one.value, whole);
+    const { summary, detail } = valueRow(value, whole);
     const choice = (text, title, isChosen, choices) =>
         link({ ...state, ...choices }, { title, 'aria-current': isChosen && 'true' }, text);
     return {
@@ -44,7 +44,8 @@ function versionRow(one, { older, newer }, state, isDeleted) {
         detail: () => [quiet(`${nameOf(one)} · ${formatBytes(one.size)}`), drawLease(one),
             detail()],
         actions: [
-            until === undefined ? null : actionButton('restore', 'restoreVersion', { revision }),
+            until === undefined ? null : actionButton('restore', 'restoreVersion',
+                { revision, until, lease, value: isCut(value) ? undefined : value.bytes }),
             choice('diff', 'Show what this version changed', revision === newer?.revision,
                 { revision, base: undefined }),
             choice('base', 'Compare the selected version with this one',
