@@ -24,7 +24,13 @@ const NAMED_MAX = 10; // of the keys that an undo has skipped
 const ROUNDS_MAX = 3; // for keys that change between the copy and the deletion
 
 const countKeys = (count) => formatAmount(count, 'key');
-const withCount = (entry, count) => ({ ...entry, count, title: `Delete ${countKeys(count)}` });
+
+// `count` is the number of copies that the history holds.
+function withCounts(entry, deleted, count) {
+    const rest = count === deleted || entry.id === undefined ? ''
+        : ` (${formatCount(count)} can be restored)`;
+    return { ...entry, deleted, count, title: `Delete ${countKeys(deleted)}${rest}` };
+}
 
 // Returns {needsCopy, warning}.
 function planUndo(keys) {
@@ -51,7 +57,15 @@ async function deleteBatch(job, keys) {
     const grown = found.filter(({ copy, size }) => copy && size > RESTORED_SIZE_MAX);
     const items = found.filter((item) => !grown.includes(item));
     const number = job.chunks++;
-    const keep = (some) => entry && putChunk(entry.id, number, some.filter(({ copy }) => copy));
+    const earlier = job.copies;
+    async function keep(some) {
+        const copied = some.filter(({ copy }) => copy);
+        if (entry) {
+            await putChunk(entry.id, number, copied);
+            Object.assign(job, { copies: earlier + copied.length });
+            await store(withCounts(entry, job.deleted, job.copies)); // in case the page is closed
+        }
+    }
     if (items.length === 0) {
         return { deleted: 0, changed: grown };
     }
@@ -86,9 +100,6 @@ async function deleteAll(job, keys, node, signal) {
         if (signal.aborted) {
             return;
         }
-        if (job.entry) {
-            await store(withCount(job.entry, job.deleted)); // in case the page is closed
-        }
     }
 }
 
@@ -114,13 +125,20 @@ async function runJob(title, work) {
 
 function runDeletion({ db, match }, keys, { needsCopy }) {
     return runJob('Delete keys', async (node, signal) => {
-        const job = { db, needsCopy, deleted: 0, changing: 0, chunks: 0 };
-        const entry = withCount({ db, key: match }, 0);
+        const job = { db, needsCopy, deleted: 0, copies: 0, changing: 0, chunks: 0 };
+        const entry = withCounts({ db, key: match }, 0, 0);
         job.entry = keys.some(needsCopy) ? await store(entry) : undefined;
         try {
             await deleteAll(job, keys, node, signal);
+        } catch ({ message }) {
+            throw new Error(`${message.replace(/\.$/, '')}. At least ${countKeys(job.deleted)} ` +
+                `${job.deleted === 1 ? 'was' : 'were'} deleted`);
         } finally {
-            await remember(withCount(job.entry ?? { ...entry, undo: null }, job.deleted));
+            if (job.entry && job.copies === 0) {
+                await forget(job.entry.id);
+            }
+            await remember(withCounts(job.copies > 0 ? job.entry : { ...entry, undo: null },
+                job.deleted, job.copies));
         }
         return [`Deleted ${countKeys(job.deleted)}.`, signal.aborted && 'Stopped before the end.',
             job.changing > 0 &&
@@ -136,7 +154,7 @@ export async function deleteKeys(selection) {
         openDialog({ title: 'Delete keys', content: [pattern?.node, node], buttons: [] });
 
     async function preview() {
-        const chosen = { ...selection, match: pattern?.read() };
+        const chosen = { ...selection, match: pattern?.read(), exact: undefined };
         dialog.setButtons([]);
         try {
             if (chosen.match === '') {
@@ -177,38 +195,50 @@ export async function deleteKeys(selection) {
     return confirmed && runDeletion(...confirmed);
 }
 
-// Returns the items by their result. Those whose key exists stay in the history.
-async function restoreChunk({ id, db }, number) {
-    const results = { restored: [], exists: [], expired: [] };
-    for (const batch of batchesOf(await getChunk(id, number) ?? [], bulkStoreOf(db))) {
-        (await persist(() => bulkStoreOf(db).restore(db, batch)))
-            .forEach((result, at) => results[result].push(batch[at]));
+// Counts each result in `tally`. Only the items whose key exists stay in the history.
+async function restoreChunk(entry, number, tally) {
+    const { id, db, count, deleted = count } = entry;
+    let left = await getChunk(id, number) ?? [];
+    if (left.length === 0) {
+        await dropChunk(id, number);
     }
-    const { exists } = results;
-    await (exists.length > 0 ? putChunk(id, number, exists) : dropChunk(id, number));
-    return results;
+    for (const batch of batchesOf(left, bulkStoreOf(db))) {
+        let requests = 0;
+        const results = await persist(() => {
+            requests++;
+            return bulkStoreOf(db).restore(db, batch);
+        });
+        // A request whose reply was lost has restored the keys that now equal their copies.
+        for (const result of results) {
+            tally[result === 'same' && requests > 1 ? 'restored' : result]++;
+        }
+        tally.skipped.push(...batch.filter((_, at) => results[at] === 'exists')
+            .map(({ key }) => key));
+        const done = new Set(batch.filter((_, at) => results[at] !== 'exists'));
+        left = left.filter((item) => !done.has(item));
+        await (left.length > 0 ? putChunk(id, number, left) : dropChunk(id, number));
+        const { restored, same, expired } = tally;
+        await store(withCounts(entry, deleted, count - restored - same - expired));
+    }
 }
 
 async function restoreAll(entry, node, signal) {
-    const skipped = [];
-    let restored = 0;
-    let expired = 0;
+    const tally = { restored: 0, same: 0, expired: 0, exists: 0, skipped: [] };
     for (const number of await listChunks(entry.id)) {
-        showProgress(node, restored, entry.count,
-            `Restored ${formatCount(restored)} of ${countKeys(entry.count)}…`);
-        const results = await restoreChunk(entry, number).catch(({ message }) => {
-            throw new Error(`${message.replace(/\.$/, '')}. The rest stays in the undo history`);
+        showProgress(node, tally.restored, entry.count,
+            `Restored ${formatCount(tally.restored)} of ${countKeys(entry.count)}…`);
+        await restoreChunk(entry, number, tally).catch(({ message }) => {
+            throw new Error(`${message.replace(/\.$/, '')}. Restored at least ` +
+                `${countKeys(tally.restored)}. The rest stays in the undo history`);
         });
-        restored += results.restored.length;
-        expired += results.expired.length;
-        skipped.push(...results.exists.map(({ key }) => key));
-        await store(withCount(entry, Math.max(skipped.length, entry.count - restored - expired)));
         if (signal.aborted) {
             break;
         }
     }
+    const { restored, same, expired, skipped } = tally;
     await forget(...(await listChunks(entry.id)).length === 0 ? [entry.id] : []);
     return [`Restored ${countKeys(restored)}.`,
+        same > 0 && `${countKeys(same)} already had the old value.`,
         expired > 0 && `${countKeys(expired)} would have expired by now.`,
         skipped.length > 0 && [`Skipped ${countKeys(skipped.length)} whose name is in use: `,
             skipped.slice(0, NAMED_MAX).map((key, at) => [at > 0 ? ', ' : null, drawName(key)]),

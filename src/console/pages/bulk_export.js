@@ -1,6 +1,8 @@
 // Exports keys as a JSON file. Bytes are a string if they are UTF-8, and otherwise {"base64": ...}.
 // The file is assembled as text, so that the numbers in JSON documents stay exact.
-import { batchesOf, drawSummary, findKeys, showProgress, sizeOf } from './bulk_keys.js';
+import {
+    batchesOf, drawSummary, findKeys, lookUpKeys, showProgress, sizeOf,
+} from './bulk_keys.js';
 import { bulkStoreOf } from './bulk_stores.js';
 import { run } from './commands_api.js';
 import { JSON_TYPE, element, formatAmount, formatBytes, formatCount } from './common.js';
@@ -8,10 +10,11 @@ import { openDialog } from './dialog.js';
 import { NO_LEASE } from './edit_etcd.js';
 import { isError, throwError } from './edit_redis.js';
 import { persist } from './edit_save.js';
-import { decodeUtf8, isUtf8 } from './keys_bytes.js';
-import { quiet } from './keys_range.js';
+import { decodeUtf8, drawName, isUtf8 } from './keys_bytes.js';
+import { drawWarning, quiet } from './keys_range.js';
 
 const FILE_SIZE_MAX = 256 * 1024 * 1024;
+const NAMED_MAX = 10; // of the keys that the file lacks
 const DOWNLOAD_MS = 60000; // for the browser to read the file
 
 const bytesOf = (bytes) => (isUtf8(bytes) ? decodeUtf8(bytes) : { base64: btoa(bytes) });
@@ -32,7 +35,7 @@ const READERS = {
 };
 const OTHER_READER = [['DUMP'], (dump) => ({ dump: btoa(dump) })];
 
-// Returns a line of JSON for each key that still exists with its type.
+// Returns [key, line of JSON] for each key that still exists with its type.
 async function readRedis(db, keys) {
     const readerOf = ({ type }) => READERS[type] ?? OTHER_READER;
     const replies = await run(db, keys.flatMap((one) => {
@@ -47,17 +50,25 @@ async function readRedis(db, keys) {
         }
         throwError([reply]);
         const [, valueOf] = readerOf(one);
-        const head = JSON.stringify({ key: bytesOf(one.key), type: one.type,
-            expires_ms: expires > 0 ? Number(expires) : undefined });
-        return `${head.slice(0, -1)},"value":` +
-            `${valueOf ? JSON.stringify(valueOf(reply)) : decodeUtf8(reply)}}`;
+        const head = JSON.stringify({ key: bytesOf(one.key), type: one.type }).slice(0, -1);
+        return [[one.key, `${head}${expires > 0 ? `,"expires_ms":${expires}` : ''},"value":` +
+            `${valueOf ? JSON.stringify(valueOf(reply)) : decodeUtf8(reply)}}`]];
     });
 }
 
 async function readEtcd(db, keys) {
     return (await bulkStoreOf(db).read(db, keys)).map(({ key, revision, copy: { value, lease } }) =>
-        JSON.stringify({ key: bytesOf(key), revision: Number(revision),
-            lease: lease === NO_LEASE ? undefined : lease, value: bytesOf(value) }));
+        [key, JSON.stringify({ key: bytesOf(key), revision: Number(revision),
+            lease: lease === NO_LEASE ? undefined : lease, value: bytesOf(value) })]);
+}
+
+// Returns a map from keys to their lines. A key that has a new type is read again.
+async function readBatch(db, keys, signal) {
+    const read = async (some) => (some.length === 0 ? []
+        : persist(() => (db === 'etcd' ? readEtcd : readRedis)(db, some)));
+    const lines = new Map(await read(keys));
+    const missing = keys.map(({ key }) => key).filter((key) => !lines.has(key));
+    return new Map([...lines, ...await read(await lookUpKeys(db, missing, signal))]);
 }
 
 function download(parts, name) {
@@ -66,18 +77,29 @@ function download(parts, name) {
     setTimeout(() => URL.revokeObjectURL(href), DOWNLOAD_MS);
 }
 
+// Returns the names of the keys that no longer exist.
 async function writeFile(db, keys, node, signal) {
     const lines = [];
+    const missing = [];
     for (const batch of batchesOf(keys, bulkStoreOf(db))) {
         showProgress(node, lines.length, keys.length,
             `Read ${formatCount(lines.length)} of ${formatAmount(keys.length, 'key')}…`);
-        lines.push(...await persist(() => (db === 'etcd' ? readEtcd : readRedis)(db, batch)));
+        const found = await readBatch(db, batch, signal);
+        batch.forEach(({ key }) => (found.has(key) ? lines.push(found.get(key)) : missing.push(key)));
         if (signal.aborted) {
-            return;
+            return [];
         }
     }
     download(['[', ...lines.map((line, at) => `${at === 0 ? '' : ','}\n${line}`), '\n]\n'],
         `kvapp-${db === 'etcd' ? db : `db${db}`}.json`);
+    return missing;
+}
+
+function drawMissing(keys, missing) {
+    return drawWarning(`Exported ${formatCount(keys.length - missing.length)} of ` +
+        `${formatAmount(keys.length, 'key')}. Deleted or expired since the preview: `,
+    missing.slice(0, NAMED_MAX).map((key, at) => [at > 0 ? ', ' : null, drawName(key)]),
+    missing.length > NAMED_MAX ? ' and others.' : '.');
 }
 
 export async function exportKeys(selection) {
@@ -97,7 +119,11 @@ export async function exportKeys(selection) {
         }
         dialog.setButtons(keys.length === 0 ? [] : [{ title: 'Export', act: () => {
             dialog.setButtons([]);
-            writeFile(selection.db, keys, node, stop.signal).then(dialog.close, dialog.complain);
+            writeFile(selection.db, keys, node, stop.signal).then((missing) => {
+                node.replaceChildren(drawMissing(keys, missing));
+                dialog.setButtons([], 'Close');
+                return missing.length === 0 && dialog.close();
+            }, dialog.complain);
         } }]);
     } catch (error) {
         dialog.complain(error);

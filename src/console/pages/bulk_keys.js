@@ -17,24 +17,36 @@ export function patternOfList({ prefix = '', search }) {
     return search ? patternOf(search) : `${prefix.replace(/[*?[\]\\]/g, '\\$&')}*`;
 }
 
+const keysOf = (entries) => entries.filter(({ key, until }) => key !== undefined && !until)
+    .map(({ key, type, size = 0 }) => ({ key: decode(key), type, size }));
+
 export function showProgress(node, done, all, text) {
     show(node, element('p', { class: 'quiet status number' },
         element('progress', all ? { max: all, value: done } : {}), text));
 }
 
-// A selection is {db, names}, or {db, match, type}. Returns its keys as {key, type, size}.
-export async function findKeys({ db, names, match, type }, node, signal) {
+// Returns the keys of these names that exist, as {key, type, size}.
+export async function lookUpKeys(db, names, signal) {
     const keys = [];
-    const take = ({ entries }) => entries.filter(({ until }) => until === undefined)
-        .forEach((one) => keys.push({ key: decode(one.key), type: one.type, size: one.size ?? 0 }));
-    for (const key of names ?? []) {
-        take(await ask('keys', { db, key }, signal));
+    for (const key of names) {
+        const { entries } = await persist(() => (signal.aborted ? { entries: [] }
+            : ask('keys', { db, key }, signal)));
+        keys.push(...keysOf(entries).filter((one) => one.key === key));
     }
+    return keys;
+}
+
+// A selection is {db, names}, or {db, match, type, exact}. `exact` is a search text, which the list
+// also reads as a name. Returns its keys as {key, type, size}.
+export async function findKeys({ db, names, match, type, exact }, node, signal) {
+    const keys = (await lookUpKeys(db, names ?? (exact ? [exact] : []), signal))
+        .filter((one) => !type || one.type === type);
+    const [first] = keys;
     for (let page = {}; names === undefined && (page.next !== undefined || !page.entries);) {
         const from = page.next && decode(page.next);
         page = await persist(() => (signal.aborted ? { entries: [] }
             : ask('keys', { db, match, type, count: PAGE_KEYS, from }, signal)));
-        take(page);
+        keys.push(...keysOf(page.entries).filter(({ key }) => key !== first?.key));
         showProgress(node, page.visited, page.total, `Found ${formatAmount(keys.length, 'key')}…`);
         if (keys.length > KEYS_MAX) {
             throw new Error(`more than ${formatCount(KEYS_MAX)} keys match: narrow the pattern`);

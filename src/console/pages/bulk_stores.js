@@ -3,10 +3,13 @@
 //
 //     read(db, keys, needsCopy)  returns the items of the keys that exist
 //     remove(db, items)          says for each whether it was deleted, which needs its revision
-//     restore(db, items)         says for each whether it was 'restored', 'exists' or has 'expired'
+//     restore(db, items)         says for each whether it was 'restored' or has 'expired', or whether
+//                                its key 'exists' with another value or is the 'same' as the copy
 import { callEtcd, run } from './commands_api.js';
 import { loadTime } from './edit_buttons.js';
-import { NO_LEASE, isUnchanged, readKeys, stateOf, writeOf } from './edit_etcd.js';
+import {
+    NO_LEASE, hasLeaseEnded, isUnchanged, readKeys, stateOf, writeOf,
+} from './edit_etcd.js';
 import { isCrossSlot, isError, throwError } from './edit_redis.js';
 
 const redis = {
@@ -44,10 +47,21 @@ const redis = {
             ['RESTORE', key, expires > 0 ? expires : 0, dump, 'ABSTTL']));
         const exists = (reply) => isError(reply) && reply.message.startsWith('BUSYKEY');
         throwError(replies.filter((reply) => !exists(reply)));
-        return items.map(({ copy: { expires } }, at) => (exists(replies[at]) ? 'exists'
-            : expires > 0 && expires <= now ? 'expired' : 'restored'));
+        return compare(redis, db, items, items.map(({ copy: { expires } }, at) =>
+            (exists(replies[at]) ? 'exists'
+                : expires > 0 && expires <= now ? 'expired' : 'restored')));
     },
 };
+
+// Turns the result 'exists' into 'same' if the key equals its copy, as it does after a lost reply.
+async function compare(store, db, items, results) {
+    const existing = items.filter((_, at) => results[at] === 'exists');
+    const found = existing.length === 0 ? [] : await store.read(db, existing, () => true);
+    const copies = new Map(found.map(({ key, copy }) => [key, copy]));
+    const isSame = ({ key, copy }) =>
+        Object.entries(copy).every(([name, value]) => copies.get(key)?.[name] === value);
+    return results.map((result, at) => (result === 'exists' && isSame(items[at]) ? 'same' : result));
+}
 
 // Says for each item whether its key had the revision, and was written.
 async function writeEach(items, revisionOf, stateOfItem) {
@@ -73,14 +87,14 @@ const etcd = {
     async restore(db, items) {
         const alive = new Set([NO_LEASE]);
         for (const lease of new Set(items.map(({ copy }) => copy.lease))) {
-            if (!alive.has(lease) && (await callEtcd('lease/timetolive', { ID: lease })).TTL > 0) {
+            if (!alive.has(lease) && !await hasLeaseEnded(lease)) {
                 alive.add(lease);
             }
         }
         const wanted = items.filter(({ copy }) => alive.has(copy.lease));
         const written = await writeEach(wanted, () => 0, ({ copy }) => copy);
-        return items.map((item) => (!wanted.includes(item) ? 'expired'
-            : written[wanted.indexOf(item)] ? 'restored' : 'exists'));
+        return compare(etcd, db, items, items.map((item) => (!wanted.includes(item) ? 'expired'
+            : written[wanted.indexOf(item)] ? 'restored' : 'exists')));
     },
 };
 
