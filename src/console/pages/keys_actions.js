@@ -4,12 +4,12 @@ import { exportKeys } from './bulk_export.js';
 import { patternOfList } from './bulk_keys.js';
 import { element, formatAge, show } from './common.js';
 import { confirmAction, openDialog } from './dialog.js';
-import { loadTime } from './edit_buttons.js';
 import { runEdit } from './edit_dialog.js';
-import { ADDITIONS, FORMS } from './edit_forms.js';
+import { ADDITIONS, FORMS, loadOpenKey } from './edit_forms.js';
 import { changes, forget, listEntries } from './edit_history.js';
 import { ETCD_FORMS, REDIS_KEY_FORMS } from './edit_key_forms.js';
-import { addressOf, ask, currentState, listState } from './keys_api.js';
+import { undoEdit } from './edit_undo.js';
+import { addressOf, currentState, listState } from './keys_api.js';
 import { drawName } from './keys_bytes.js';
 import { keyspaceName, selection } from './keys_list.js';
 import { quiet } from './keys_range.js';
@@ -43,7 +43,8 @@ function follow(action, { db, parts }) {
 function selectionOf(state, { key }) {
     const { db, type } = state;
     const names = key === undefined ? [...selection.names] : [key];
-    return names.length > 0 ? { db, names } : { db, type, match: patternOfList(state) };
+    return names.length > 0 ? { db, names }
+        : { db, type, match: patternOfList(state), exact: state.search };
 }
 
 async function act(action, subject) {
@@ -53,11 +54,8 @@ async function act(action, subject) {
         await (action === 'exportKeys' ? exportKeys : deleteKeys)(selectionOf(state, subject));
         return;
     }
-    const facts = action === 'create' ? {} : (await ask('keys', { db, key })).entries[0];
-    if (facts === undefined) {
-        throw new Error('this key no longer exists');
-    }
-    const saved = await runEdit(await formOf(action, { ...facts, db, key }, subject));
+    const open = action === 'create' ? { db } : await loadOpenKey(db, key);
+    const saved = await runEdit(await formOf(action, open, subject));
     if (saved !== undefined) {
         follow(action, saved);
     }
@@ -79,20 +77,7 @@ function attempt(work) {
 
 const drawEntry = ({ title, key }) => [title, ' ', key === undefined ? null : drawName(key)];
 
-async function undo(entry) {
-    if (entry.count !== undefined) {
-        await restoreKeys(entry);
-        return;
-    }
-    const { undo: edit } = entry;
-    const now = await loadTime(edit.db);
-    const times = [edit.keyExpires, ...edit.parts.map(({ after }) => after?.expires)];
-    const hasExpired = times.some((time) => time > 0 && time <= now);
-    const warning = hasExpired ? 'The old expiry time has passed, so this may expire immediately.'
-        : null;
-    await runEdit({ title: `Undo: ${entry.title}`, key: entry.key,
-        build: () => ({ ...edit, warning, hasExpired, verb: 'Undo', undoes: entry.id }) });
-}
+const undo = (entry) => (entry.count === undefined ? undoEdit : restoreKeys)(entry);
 
 async function showHistory() {
     const entries = await listEntries();

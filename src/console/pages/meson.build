@@ -13,6 +13,7 @@ page_files = custom_target(
         'bulk_delete.js', 'bulk_export.js', 'bulk_keys.js', 'bulk_stores.js',
         'edit.css', 'edit_buttons.js', 'edit_dialog.js', 'edit_etcd.js', 'edit_fields.js',
         'edit_forms.js', 'edit_history.js', 'edit_key_forms.js', 'edit_redis.js', 'edit_save.js',
+        'edit_conflict.js', 'edit_contents.js', 'edit_numbers.js', 'edit_undo.js',
         'edit_slots.js', 'keys_actions.js', 'keys_diff_view.js',
         'keys.css', 'keys.html', 'keys.js', 'keys_api.js', 'keys_bytes.js', 'keys_list.js',
         'keys_collection.js', 'keys_decode.js', 'keys_diff.js', 'keys_etcd.js', 'keys_keyboard.js',
