@@ -6,7 +6,7 @@ import { isError } from './edit_redis.js';
 import { persist } from './edit_save.js';
 import { ask, bytesOfText, decode } from './keys_api.js';
 import { indentJson } from './keys_bytes.js';
-import { factsOf } from './keys_list.js';
+import { factsOf, formatMoment } from './keys_list.js';
 
 export const SHOWN_SIZE_MAX = 16 * 1024; // of a value in a conflict
 const LOADED_SIZE_MAX = 1024 * 1024;
@@ -77,11 +77,12 @@ export async function describeKey(db, key) {
     if (facts === undefined) {
         return { text: 'a key that has just been removed' };
     }
-    const { type, size } = facts;
+    const { type, length, size, expires_ms: expires } = facts;
     const { lines, ...more } =
         (size <= LOADED_SIZE_MAX && type in READERS &&
             await unlessUnreadable(READERS[type](db, key))) || {};
-    const head = bytesOfText(`${formatType(type)} · ${factsOf(facts)}`);
+    const head = bytesOfText(`${formatType(type)} · ${factsOf({ type, length, size })}` +
+        (expires === undefined ? '' : ` · expires at ${formatMoment(expires)}`));
     const text = [head, ...lines ?? []].join('\n');
     const isComplete = lines !== undefined && text.length <= SHOWN_SIZE_MAX;
     return { ...more, type, isComplete, text: isComplete ? text : head };
