@@ -18,7 +18,7 @@ import resp
 from browsing import add_sessions, session_key
 from cluster import CLIENT_OFFSET, HOST, Environment
 from console import secure_console
-from editing import DIALOG, WAIT_S, Editor
+from editing import DIALOG, HOLD_WRITES, WAIT_S, Editor
 from tap import case, expect, expect_equal, run, wait_until
 from web_pages import click_link, opened, take_pictures
 from workstation import Terminal
@@ -27,18 +27,6 @@ BINARY = b"\x00\xff\r\n\\x41\xef\xbb\xbf\xc3"
 LARGE = 2**64 - 1
 DOCUMENT = f'{{"id":{LARGE},"name":"a","tags":["x",{-2**63},"z"],"price":1.0}}'
 KEYS = 100_000
-# Delays each transaction until the test sets `window.isHeld` to false again.
-HOLD_WRITES = """const plain = window.plainFetch ??= window.fetch;
-    window.isHeld = false;
-    window.fetch = async (url, options) => {
-        if (options?.body?.includes('"MULTI"')) {
-            window.fetch = plain;
-            for (window.isHeld = true; window.isHeld;) {
-                await new Promise((resolve) => setTimeout(resolve, 10));
-            }
-        }
-        return plain(url, options);
-    };"""
 
 
 class Site:

@@ -17,8 +17,9 @@ test(
 foreach file : [
     'test_activity_page.py', 'test_browse.py', 'test_browse_documents.py', 'test_browse_indexes.py',
     'test_browse_search.py', 'test_browser.py', 'test_command_route.py', 'test_commands_page.py',
-    'test_decoders.py', 'test_editing.py', 'test_formats.py', 'test_formats_fuzz.py',
-    'test_memory.py', 'test_names.py', 'test_panels.py', 'test_session.py',
+    'test_decoders.py', 'test_editing.py', 'test_exact_edits.py', 'test_formats.py',
+    'test_formats_fuzz.py', 'test_memory.py', 'test_names.py', 'test_panels.py',
+    'test_random_edits.py', 'test_session.py',
 ]
     test('http-' + fs.stem(file).substring(5), python, args: [files(file), binaries], kwargs: cases)
 endforeach

@@ -3,8 +3,6 @@ type, and failovers."""
 
 import base64
 import contextlib
-import glob
-import json
 import os
 import sys
 import threading
@@ -16,8 +14,8 @@ import resp
 from browser import ENTER, ESCAPE, TAB
 from browsing import restart, send
 from cluster import Environment, Server
-from editing import DIALOG, WAIT_S, Editor
-from tap import case, expect, expect_equal, run, wait_until
+from editing import DIALOG, Editor
+from tap import case, expect, expect_equal, run
 from web_pages import log_in, opened, take_pictures
 
 MARKUP = "<img src=x onerror=alert(1)>"
@@ -130,20 +128,10 @@ def selected_keys_are_exported_as_json(env: Environment) -> None:
     with editing(env, ["SET", b"a\xff", b"\x00\xfe"], ["HSET", "b", "é", "v"], "ZADD c 1.5 m inf n",
                  "RPUSH d x", "SADD e x", "XADD f 1-1 n v", f"JSON.SET g $ [{LARGE}]",
                  "BF.ADD h x", "PEXPIREAT b 4100000000000") as (page, server):
-        page.browser.call("/goog/cdp/execute", {"cmd": "Browser.setDownloadBehavior", "params": {
-            "behavior": "allow", "downloadPath": env.folder}})
-
         def export(title: str) -> list[dict]:
             page.press(title, "#list")
             page.press("Export")
-            # The browser reserves the name with an empty file, which it then replaces.
-            pattern = env.folder + "/*.json"
-            path = wait_until(lambda: list(filter(os.path.getsize, glob.glob(pattern))),
-                              WAIT_S, "a download")[0]
-            with open(path, encoding="utf-8") as file:
-                keys = json.load(file)
-            os.remove(path)
-            return keys
+            return page.download()
 
         page.show()
         *keys, bloom = export("Export…")
@@ -207,7 +195,13 @@ def an_undo_keeps_a_later_expiry_and_admits_a_failure(env: Environment) -> None:
         page.edit("Rename…", New="new")
         send(server, "PEXPIREAT filter 4200000000000", "PERSIST new")
         page.undo()
-        page.undo()
+        page.press("Undo history", "#tools")
+        page.review("Undo…", place="dialog .history")
+        page.press("Undo")
+        page.wait(DIALOG, "The expiry of this key has been changed")
+        page.press("Apply anyway")
+        page.wait(DIALOG, "keeps its current expiry")
+        page.confirm()
         expect_equal([ask(server, "PEXPIRETIME", key) for key in ("filter", "old")],
                      [4200000000000, -1], "the expiry times")
         page.show("doc", path="$.a.b")

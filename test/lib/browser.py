@@ -64,8 +64,18 @@ class Browser:
 
     def __init__(self, port, width=1280, height=900, dark=False):
         self.folder = tempfile.mkdtemp(prefix="kvapp-browser-")
+        self.downloads = os.path.join(self.folder, "downloads")
         self.address = "http://127.0.0.1:%d" % port
         self.session = ""
+        self.driver = None
+        try:
+            self.start(port, width, height)
+            self.media("dark" if dark else "light")
+        except BaseException:
+            self.close()
+            raise
+
+    def start(self, port, width, height):
         self.driver = subprocess.Popen(
             [shutil.which("chromedriver"), "--port=%d" % port, "--log-level=SEVERE"],
             stdout=subprocess.DEVNULL, env={**os.environ, "HOME": self.folder})
@@ -74,16 +84,15 @@ class Browser:
         if os.geteuid() == 0:
             # Chromium refuses to be started by root otherwise. These pages come from this machine.
             arguments.append("--no-sandbox")
-        options = {"binary": shutil.which("chromium"), "args": arguments}
-        try:
-            self.wait_for_driver()
-            self.session = "/session/" + self.call("/session", {"capabilities": {"alwaysMatch": {
-                "browserName": "chrome", "acceptInsecureCerts": True, "goog:chromeOptions": options,
-                "goog:loggingPrefs": {"browser": "ALL"}}}})["sessionId"]
-            self.media("dark" if dark else "light")
-        except BaseException:
-            self.close()
-            raise
+        options = {"binary": shutil.which("chromium"), "args": arguments,
+                   "prefs": {"download.default_directory": self.downloads}}
+        self.wait_for_driver()
+        self.session = "/session/" + self.call("/session", {"capabilities": {"alwaysMatch": {
+            "browserName": "chrome", "acceptInsecureCerts": True, "goog:chromeOptions": options,
+            "goog:loggingPrefs": {"browser": "ALL"}}}})["sessionId"]
+
+    def end_session(self):
+        self.call("", method="DELETE")
 
     def __enter__(self):
         return self
@@ -94,11 +103,12 @@ class Browser:
     def close(self):
         try:
             if self.session:
-                self.call("", method="DELETE")
+                self.end_session()
         except (OSError, RuntimeError):
             pass
-        self.driver.terminate()
-        self.driver.wait(10)
+        if self.driver:
+            self.driver.terminate()
+            self.driver.wait(60)
         shutil.rmtree(self.folder, ignore_errors=True)
 
     def wait_for_driver(self):

@@ -1,9 +1,19 @@
 """Edits keys in the console as a user does: with its buttons, forms and dialogs."""
 
+import contextlib
+import glob
+import json
+import os
 import urllib.parse
+from collections.abc import Iterator
+from typing import Any
 
+import resp
 from browser import Browser
-from web_pages import HAS_TEXT
+from cluster import Environment
+from sharded_cluster import Shards
+from tap import expect, wait_until
+from web_pages import HAS_TEXT, opened
 
 WAIT_S = 60
 DIALOG = "dialog[open]:last-of-type"
@@ -24,6 +34,18 @@ FILL = """const input = [...document.querySelectorAll('dialog label')].findLast(
         }
     }
     return Boolean(input);"""
+# Delays the next write until the test sets `window.isHeld` to false again.
+HOLD_WRITES = """const plain = window.plainFetch ??= window.fetch;
+    window.isHeld = false;
+    window.fetch = async (url, options) => {
+        if (/"MULTI"|"compare"/.test(options?.body)) {
+            window.fetch = plain;
+            for (window.isHeld = true; window.isHeld;) {
+                await new Promise((resolve) => setTimeout(resolve, 10));
+            }
+        }
+        return plain(url, options);
+    };"""
 
 
 class Editor:
@@ -65,7 +87,10 @@ class Editor:
     def fill(self, **fields: str) -> None:
         """The names are the beginnings of labels."""
         for label, text in fields.items():
-            self.browser.wait(FILL, label, text, seconds=WAIT_S)
+            try:
+                self.browser.wait(FILL, label, text, seconds=WAIT_S)
+            except AssertionError:
+                raise AssertionError(f"no field {label} in {self.browser.text('body')!r}") from None
 
     def review(self, title: str, row: str = "", place: str = "#value", **fields: str) -> None:
         """Presses a button, fills in its form, and waits for the diff."""
@@ -94,3 +119,41 @@ class Editor:
         """Undoes the newest entry of the history."""
         self.press("Undo history", "#tools")
         self.edit("Undo…", place="dialog .history")
+
+    def download(self) -> Any:
+        """Waits for an export, and returns its contents."""
+        # The browser reserves the name with an empty file, which it then replaces.
+        pattern = self.browser.downloads + "/*.json"
+        path = wait_until(lambda: list(filter(os.path.getsize, glob.glob(pattern))), WAIT_S,
+                          "a download")[0]
+        with open(path, encoding="utf-8") as file:
+            contents = json.load(file)
+        os.remove(path)
+        return contents
+
+
+class OtherClient:
+    """An application that uses the same keys as the page."""
+
+    def __init__(self, shards: Shards, connection: resp.Connection) -> None:
+        self.shards, self.connection = shards, connection
+
+    def ask(self, *commands: str | list) -> Any:
+        """A command is a text with spaces, or a list of words. Returns the last reply."""
+        for words in commands:
+            reply = self.connection.ask(*(words.split() if isinstance(words, str) else words))
+            expect(not isinstance(reply, resp.Error), "a command failed", words, reply)
+        return reply
+
+    def etcd(self, *words: str) -> str:
+        return self.shards.succeed("--keyspace", "etcd", *words).strip()
+
+
+@contextlib.contextmanager
+def editing_shards(env: Environment) -> Iterator[tuple[Editor, OtherClient]]:
+    """Opens the key browser of shard 1, in a cluster of two shards."""
+    shards = Shards(env, 2, arguments=["--http-edit", "yes"]).start()
+    origin = "http://" + shards.clusters[1].servers[0].http_address
+    with (shards.connect_plainly(0) as connection,
+          opened(env, origin + "/keys.html", may_fail=True) as browser):
+        yield Editor(browser, origin), OtherClient(shards, connection)

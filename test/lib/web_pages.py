@@ -6,9 +6,11 @@ import os
 import shutil
 
 from browser import ENTER, TAB, Browser
+from firefox import Firefox
 from tap import expect, expect_equal
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+BROWSERS = {"chromium": Browser, "firefox": Firefox}
 SCREENS = {"phone": (390, 844), "desktop": (1280, 800)}
 HAS_TEXT = "return document.querySelector(arguments[0])?.innerText.includes(arguments[1])"
 SHOWS_LOGIN = "return document.querySelector('#login')?.checkVisibility()"
@@ -62,8 +64,8 @@ def take_pictures(env, browser, name, manual=None, whole=False):
 @contextlib.contextmanager
 def opened(env, address, motion="no-preference", may_fail=False):
     """A browser with this page, which must write nothing into its console but, with `may_fail`,
-    that requests have failed."""
-    with Browser(env.ports.take()) as browser:
+    that requests have failed. $KVAPP_BROWSER chooses one of BROWSERS."""
+    with BROWSERS[os.environ.get("KVAPP_BROWSER", "chromium")](env.ports.take()) as browser:
         browser.resize(*SCREENS["desktop"])
         browser.media("light", motion)
         browser.open(address)
