@@ -85,7 +85,7 @@ async function writeFile(db, keys, node, signal) {
         showProgress(node, lines.length, keys.length,
             `Read ${formatCount(lines.length)} of ${formatAmount(keys.length, 'key')}…`);
         const found = await readBatch(db, batch, signal);
-        batch.forEach(({ key }) => (found.has(key) ? lines.push(found.get(key)) : missing.push(key)));
+        batch.forEach(({ key }) => (found.has(key) ? lines : missing).push(found.get(key) ?? key));
         if (signal.aborted) {
             return [];
         }

@@ -3,8 +3,8 @@
 //
 //     read(db, keys, needsCopy)  returns the items of the keys that exist
 //     remove(db, items)          says for each whether it was deleted, which needs its revision
-//     restore(db, items)         says for each whether it was 'restored' or has 'expired', or whether
-//                                its key 'exists' with another value or is the 'same' as the copy
+//     restore(db, items)         says for each whether it was 'restored' or has 'expired', or
+//                                whether its key 'exists' with another value or the 'same' one
 import { callEtcd, run } from './commands_api.js';
 import { loadTime } from './edit_buttons.js';
 import {
@@ -60,7 +60,8 @@ async function compare(store, db, items, results) {
     const copies = new Map(found.map(({ key, copy }) => [key, copy]));
     const isSame = ({ key, copy }) =>
         Object.entries(copy).every(([name, value]) => copies.get(key)?.[name] === value);
-    return results.map((result, at) => (result === 'exists' && isSame(items[at]) ? 'same' : result));
+    return results.map((result, at) =>
+        (result === 'exists' && isSame(items[at]) ? 'same' : result));
 }
 
 // Says for each item whether its key had the revision, and was written.

@@ -50,7 +50,8 @@ function drawSide(title, bytes, expires) {
 
 function drawSides(edit, { place, theirs, text }) {
     const { db } = edit;
-    const isInsertion = place.after?.step > 0; // Its own text is only the new element.
+    // The undo of a removal expected a certain list, but its own text is only the element.
+    const isInsertion = place.after?.step > 0 && place.before.length !== undefined;
     const old = textOf(db, place, 'before', isInsertion ? { ...place.before } : place.before);
     const expiryOf = (state) => (place.slot.kind === 'field' ? state?.expires : undefined);
     return [drawLabel(edit, place), element('div', { class: 'sides' },
@@ -94,7 +95,8 @@ function rebaseAll(edit, { key, others }) {
     const { length } = edit.parts;
     const places = others.map((finding) => rebase(edit, finding));
     const isLoose = key.place.isLoose || (key.isChanged && key.place.before !== null);
-    return places.includes(null) ? null : { ...edit, isRebased: true, parts: places.slice(0, length),
+    return places.includes(null) ? null : { ...edit, isRebased: true,
+        parts: places.slice(0, length),
         guards: [{ ...key.place, before: key.theirs, isLoose }, ...places.slice(length)] };
 }
 

@@ -76,8 +76,8 @@ export function runEdit({ title, key, fields = [], build }) {
             act: () => submit(edit) }, ...back]);
     }
 
-    const outcome = () => (isUncertain ? 'Your earlier attempt may have been saved, but not this one'
-        : 'Nothing was saved');
+    const outcome = () => (isUncertain
+        ? 'Your earlier attempt may have been saved, but not this one' : 'Nothing was saved');
 
     function explainFailure(error) {
         const isUnknown = error instanceof UnknownOutcome;

@@ -80,7 +80,10 @@ export async function remember(entry, undoneId) {
             await drop(undoneId);
         }
         if (entry.undo !== null) {
-            detail = { ...await store(entry), isUndo: detail.isUndo };
+            const { title } = entry;
+            const { isUndo } = detail;
+            detail = { ...await store(isUndo ? { ...entry, title: `Undo: ${title}` } : entry),
+                title, isUndo };
         }
     } catch ({ message }) {
         detail.problem = message;
