@@ -12,7 +12,7 @@ sys.path[:0] = [os.path.join(TESTS, path) for path in ("lib", "etcd")]
 
 from cluster import Environment
 from editing import DIALOG, HOLD_WRITES, WAIT_S, Editor, OtherClient, editing_shards
-from tap import case, expect, expect_equal, run, wait_until
+from tap import case, expect, expect_equal, run
 from web_pages import SCREENS, search_keys, take_pictures
 
 import etcd
@@ -48,7 +48,8 @@ def refused(page: Editor, cause: str) -> list[str]:
     page.browser.wait("return !document.querySelector('dialog') || "
                       "document.querySelector('dialog .sides')", seconds=WAIT_S)
     expect(cause in page.browser.text(DIALOG), "a conflict", cause, page.browser.text(DIALOG))
-    return [title for title in page.buttons(DIALOG) if title not in ("Back", "Cancel")]
+    return [title for title in page.buttons(f"{DIALOG} .buttons")
+            if title not in ("Back", "Cancel")]
 
 
 def choose(page: Editor, title: str, note: str = "") -> None:
@@ -172,29 +173,34 @@ def a_save_does_not_bring_back_an_expired_key(env: Environment) -> None:
 @case(timeout=300)
 def keys_fields_and_leases_that_run_out_during_an_edit_stay_gone(env: Environment) -> None:
     with editing_shards(env) as (page, other):
-        other.ask("HSET k f v", "HSET h f v g v")
+        page.browser.run(SKIP_TIME, LATE)
+        other.ask("HSET k f v", f"PEXPIREAT k {LATE}", "HSET h f v g v",
+                  f"HPEXPIREAT h {LATE} FIELDS 1 f")
         page.show("k")
-        other.ask("PEXPIRE k 10000")
         page.review("Add field", Field="g", Value="w")
         page.browser.run(HOLD_WRITES)
         page.press("Save")
-        page.browser.wait("return window.isHeld", seconds=WAIT_S)
-        wait_until(lambda: not other.ask("EXISTS k"), WAIT_S, "the expiry")
-        while_held(page, other)
+        while_held(page, other, "PEXPIREAT k 1")
         page.wait(DIALOG, "This key has expired")
         take_pictures(env, page.browser, "edit-expired")
         page.press("Cancel")
         page.show("h")
-        other.ask("HPEXPIRE h 10000 FIELDS 1 f")
         page.review("edit", "f\t", Value="w")
-        wait_until(lambda: not other.ask("HEXISTS h f"), WAIT_S, "the field's expiry")
+        other.ask("HPEXPIREAT h 1 FIELDS 1 f")
         expect_equal(refused(page, "This field has expired"), [])
         page.press("Cancel")
-        other.etcd("put", "/lock", "v")
+        server = other.shards.servers[0]
+        etcd.post(server, "lease/grant", {"ID": 7, "TTL": 3600})
+        etcd.post(server, "kv/put", {"key": b"/lock", "value": b"v", "lease": 7})
         page.show("/lock", db="etcd")
-        other.etcd("put", "/lock", "v", "--ttl", "10s")
+        page.edit("Delete…")
+        other.etcd("put", "/lock", "later")
+        review_undo(page)
+        refused(page, "created again")
+        choose(page, "Replace theirs", "The key expires with lease")
+        page.show("/lock", db="etcd")
         page.review("Edit…", Value="w")
-        wait_until(lambda: "/lock" not in other.etcd("list", "/"), WAIT_S, "the lease's end")
+        etcd.post(server, "lease/revoke", {"ID": 7})
         expect_equal(refused(page, "This key has expired"), [])
 
 
@@ -306,8 +312,9 @@ def an_undo_after_a_rename_leaves_no_stray_key(env: Environment) -> None:
             page.undo()
             page.undo()
         page.undo()
-        expect_equal([other.ask("KEYS *"), other.ask("HMGET {k}old a b"), other.etcd("get", "/old")],
-                     [[b"{k}old"], [b"1", b"2"], "v"])
+        expect_equal([other.ask("KEYS *"), other.ask("HMGET {k}old a b")],
+                     [[b"{k}old"], [b"1", b"2"]])
+        expect_equal(other.etcd("get", "/old"), "v")
 
 
 @case(timeout=300)
@@ -361,7 +368,7 @@ def joined_emoji_are_text_and_hidden_characters_are_not(env: Environment) -> Non
 
 
 def compact(other: OtherClient) -> None:
-    server = other.shards.clusters[0].servers[0]
+    server = other.shards.servers[0]
     header = etcd.post(server, "kv/put", {"key": b"/other", "value": b"v"})["header"]
     etcd.post(server, "kv/compaction", {"revision": header["revision"]})
 

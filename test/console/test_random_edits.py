@@ -58,7 +58,7 @@ class Session:
 
     def __init__(self, page: Editor, other: OtherClient) -> None:
         self.page, self.other = page, other
-        self.server = other.shards.clusters[0].servers[0]
+        self.server = other.shards.servers[0]
         self.tokens = (f"t{number}t" for number in itertools.count())
         self.key = ""
         self.saved = self.conflicts = 0

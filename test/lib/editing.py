@@ -151,9 +151,13 @@ class OtherClient:
 
 @contextlib.contextmanager
 def editing_shards(env: Environment) -> Iterator[tuple[Editor, OtherClient]]:
-    """Opens the key browser of shard 1, in a cluster of two shards."""
-    shards = Shards(env, 2, arguments=["--http-edit", "yes"]).start()
-    origin = "http://" + shards.clusters[1].servers[0].http_address
+    """Opens the key browser in a cluster of two shards. Only shard 0 edits etcd's keys."""
+    shards = Shards(env, 2, arguments=["--http-edit", "yes"])
+    server = shards.servers[0]
+    server.etcd_port = env.ports.take()
+    server.arguments += ["--etcd-port", str(server.etcd_port)]
+    shards.start()
+    origin = "http://" + server.http_address
     with (shards.connect_plainly(0) as connection,
           opened(env, origin + "/keys.html", may_fail=True) as browser):
         yield Editor(browser, origin), OtherClient(shards, connection)
