@@ -41,7 +41,7 @@ KEYS = {
 # Returns the dialog's step once it waits for the user, or 'held' or 'closed'.
 STEP = """const dialog = document.querySelector('dialog');
     const has = (selector) => dialog.querySelector(selector);
-    return window.isHeld ? 'held' : !dialog ? 'closed' : dialog.ariaBusy ? null
+    return window.isHeld ? 'held' : !dialog ? 'closed' : dialog.ariaBusy || !dialog.open ? null
         : has('.notice.bad:not([hidden])') ? 'error' : has('.inputs:not([hidden]) label') ? 'form'
         : has('.sides') ? 'conflict' : has('.review h3') ? 'diff' : null;"""
 ACTIONS = """return [...document.querySelectorAll('#value [data-action]')].filter((node) =>
