@@ -24,6 +24,16 @@ foreach file : [
     test('http-' + fs.stem(file).substring(5), python, args: [files(file), binaries], kwargs: cases)
 endforeach
 
+foreach file : ['test_exact_edits.py', 'test_random_edits.py']
+    test(
+        'firefox-' + fs.stem(file).substring(5),
+        python,
+        args: [files(file), binaries],
+        env: {'KVAPP_BROWSER': 'firefox'},
+        kwargs: cases,
+    )
+endforeach
+
 # `kvapp console`.
 foreach file : [
     'proxy/test_access.py', 'proxy/test_failover.py', 'proxy/test_page.py', 'proxy/test_startup.py',
