@@ -10,7 +10,7 @@ const UNIT = new RegExp('[ -~]+|(?:[\\xc2-\\xdf][\\x80-\\xbf]|' +
 const HIDDEN = new RegExp('[\\p{Cc}\\p{Cf}\\p{Zl}\\p{Zp}]', 'u');
 // An emoji whose joiners or tags are visible as its shape, or else one character.
 const GLYPH = new RegExp('\\p{RGI_Emoji_Tag_Sequence}|\\p{Extended_Pictographic}(?:' +
-    '[\\p{Emoji_Modifier}\\ufe0f]?\\u200d\\p{Extended_Pictographic})+|.', 'gsv');
+    '(?:\\p{Emoji_Modifier}|\\ufe0f)?\\u200d\\p{Extended_Pictographic})+|.', 'gsv');
 // The first bytes of a UTF-8 sequence, at the end of the input.
 const PARTIAL = /(?:[\xc2-\xdf]|[\xe0-\xef][\x80-\xbf]?|[\xf0-\xf4][\x80-\xbf]{0,2})$/;
 const JSON_TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"?|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s"{}[\],:]+/g;
