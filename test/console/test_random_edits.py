@@ -159,6 +159,8 @@ class Session:
             self.write()
         view = {ETCD_KEY: {"db": "etcd"}, "json": {"expanded": "0 $[0]\n0 $[1]"}}.get(key, {})
         self.page.show(key, **view)
+        self.page.browser.run("document.querySelector('#undo button:last-child')?.click()")
+        self.page.browser.wait("return document.querySelector('#undo').hidden", seconds=WAIT_S)
         self.page.browser.run(f"const all = (() => {{ {ACTIONS} }})();"
                               "all[Math.floor(arguments[0] * all.length)].click()", random.random())
         if self.follow_dialog() and random.random() < 0.8:
