@@ -156,8 +156,8 @@ CLEANUPS = {
 # These rows change the connection, so each runs on a new one.
 CHANGE_CONNECTION = set("""
     auth client|caching client|pause client|reply client|setname client|tracking discard exec hello
-    kv.fence monitor multi psubscribe punsubscribe quit reset select ssubscribe subscribe
-    sunsubscribe unsubscribe watch
+    kv.allshards kv.fence kv.spanslots monitor multi psubscribe punsubscribe quit reset select
+    ssubscribe subscribe sunsubscribe unsubscribe watch
 """.split())
 
 # Parsing this reply takes so long that it runs in only a third of the contexts, but in each way.
