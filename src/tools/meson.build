@@ -116,6 +116,7 @@ tools_sources = files(
     'inspect/inspect_shards.c',
     'inspect/verify.c',
     'migrate/applier.c',
+    'migrate/command.c',
     'migrate/exposure.c',
     'migrate/follow.c',
     'migrate/from_etcd/compare.c',
