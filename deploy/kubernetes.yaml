@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: e435e23ba123cd366662a93c6f8fc48f0b9a5a89a930aa971edb64e55e8ea658
+# Checksum of the chart: 1699f6f879e3184ed20c4e80be1e2b9e1ec7928d129545a1cfcf0e4d561433de
 # To read the generated password: kubectl exec kvapp-0 -- kvapp config password
 ---
 # Source: kvapp/templates/servers.yaml

@@ -58,7 +58,7 @@ spec:
 {{- range include "kvapp.shards" . | fromJsonArray | compact }}
 {{- $root := set (omit $ "Shard") "Shard" . }}
 ---
-# For clients that need one shard, such as Redis replicas, or etcd clients, whose keys are in shard 0.
+# For clients that need one shard: Redis replicas, and etcd clients, whose keys are in shard 0.
 apiVersion: v1
 kind: Service
 {{ include "kvapp.metadata" (dict "root" $root "name" (include "kvapp.dataName" $root)
