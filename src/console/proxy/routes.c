@@ -16,7 +16,7 @@ static const char plain[] = "text/plain; charset=utf-8";
 static struct upstreams *find_shard(const struct routes *routes, uint64_t shard)
 {
     if (routes->shard_count == 0) {
-        return shard == 0 || shard == routes->upstreams->shard ? routes->upstreams : NULL;
+        return shard == routes->upstreams->shard || shard == 0 ? routes->upstreams : NULL;
     }
     return shard < routes->shard_count ? routes->shards[shard] : NULL;
 }
