@@ -442,7 +442,8 @@ static void interrupt_founding(struct machine *machine)
 {
     struct accidents *run = machine->run;
     const struct kvapp_node *node = machine->base.node;
-    if (run->targets_founding && node != NULL && node->core.role == RAFT_LEADER) {
+    if (run->targets_founding && !run->simulation.healed && node != NULL &&
+        node->core.role == RAFT_LEADER) {
         run->targets_founding = false;
         isolate(&run->machines[(size_t)(machine + 1 - run->machines) % run->count]);
     }
