@@ -30,24 +30,33 @@ const char *machine_key_path(const struct machine *machine)
     return machine->is_in_data ? machine->file->path : NULL;
 }
 
-/* Returns the digest of `ret_blocks`, or 0 if the file has none. */
-static uint64_t copy_blocks(const struct machine *machine, struct buf *ret_blocks)
+/* Copies the file's PEM blocks. Returns whether they have changed since the last call. */
+static bool read_new_blocks(struct machine *machine, struct buf *ret_blocks)
 {
     config_copy_blocks(buf_slice(&machine->file->text), ret_blocks);
-    return ret_blocks->size == 0 ? 0 : hash_bytes(ret_blocks->data, ret_blocks->size);
+    const uint64_t digest =
+        ret_blocks->size == 0 ? 0 : hash_bytes(ret_blocks->data, ret_blocks->size);
+    if (digest == machine->blocks_digest) {
+        return false;
+    }
+    machine->certificate_version += machine->blocks_digest != 0; /* The leader records it. */
+    machine->blocks_digest = digest;
+    return true;
+}
+
+static void use_blocks(struct machine *machine, struct slice blocks)
+{
+    buf_clear(&machine->certificate);
+    buf_clear(&machine->authorities);
+    pem_put_certificates(blocks, PEM_HOLDERS, &machine->certificate);
+    pem_put_certificates(blocks, PEM_AUTHORITIES, &machine->authorities);
 }
 
 void machine_take_blocks(struct machine *machine)
 {
     struct buf blocks = {0};
-    const uint64_t digest = copy_blocks(machine, &blocks);
-    if (digest != machine->blocks_digest) {
-        machine->certificate_version += machine->blocks_digest != 0; /* The leader records it. */
-        machine->blocks_digest = digest;
-        buf_clear(&machine->certificate);
-        buf_clear(&machine->authorities);
-        pem_put_certificates(buf_slice(&blocks), PEM_HOLDERS, &machine->certificate);
-        pem_put_certificates(buf_slice(&blocks), PEM_AUTHORITIES, &machine->authorities);
+    if (read_new_blocks(machine, &blocks)) {
+        use_blocks(machine, buf_slice(&blocks));
     }
     buf_done(&blocks);
 }
@@ -93,9 +102,9 @@ static struct slice settle_authorities(struct machine *machine)
 void machine_take_installed(struct machine *machine)
 {
     struct buf blocks = {0};
-    if (copy_blocks(machine, &blocks) != machine->blocks_digest) {
+    if (read_new_blocks(machine, &blocks)) {
         const struct slice loaded = settle_authorities(machine);
-        machine_take_blocks(machine);
+        use_blocks(machine, buf_slice(&blocks));
         if (machine_has_embedded_certificate(machine) &&
             !is_signed(buf_slice(&machine->certificate), loaded)) {
             restart_members(machine);
