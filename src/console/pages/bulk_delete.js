@@ -4,7 +4,7 @@
 //
 // So whatever is deleted has a current copy first, wherever the work is interrupted. Undo never
 // replaces a key that exists.
-import { batchesOf, drawSummary, findKeys, showProgress, sizeOf } from './bulk_keys.js';
+import { batchesOf, drawNames, drawSummary, findKeys, showProgress, sizeOf } from './bulk_keys.js';
 import { bulkStoreOf } from './bulk_stores.js';
 import { element, formatAmount, formatBytes, formatCount } from './common.js';
 import { confirmAction, openDialog } from './dialog.js';
@@ -15,12 +15,10 @@ import {
     dropChunk, forget, getChunk, listChunks, putChunk, remember, store,
 } from './edit_history.js';
 import { persist } from './edit_save.js';
-import { drawName } from './keys_bytes.js';
 import { drawWarning } from './keys_range.js';
 
 const COPIES_SIZE_MAX = 1024 * 1024 * 1024;
 const RESTORED_SIZE_MAX = 5 * 1024 * 1024; // Its percent-encoding still fits into a request.
-const NAMED_MAX = 10; // of the keys that an undo has skipped
 const ROUNDS_MAX = 3; // for keys that change between the copy and the deletion
 
 const countKeys = (count) => formatAmount(count, 'key');
@@ -241,8 +239,7 @@ async function restoreAll(entry, node, signal) {
         same > 0 && `${countKeys(same)} already had the old value.`,
         expired > 0 && `${countKeys(expired)} would have expired by now.`,
         skipped.length > 0 && [`Skipped ${countKeys(skipped.length)} whose name is in use: `,
-            skipped.slice(0, NAMED_MAX).map((key, at) => [at > 0 ? ', ' : null, drawName(key)]),
-            skipped.length > NAMED_MAX ? ' and others' : null,
+            drawNames(skipped),
             '. To get the old values, rename or delete these keys, and undo again.'],
         signal.aborted && 'Stopped. The rest stays in the undo history.'];
 }

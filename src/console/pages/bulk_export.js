@@ -1,7 +1,7 @@
 // Exports keys as a JSON file. Bytes are a string if they are UTF-8, and otherwise {"base64": ...}.
 // The file is assembled as text, so that the numbers in JSON documents stay exact.
 import {
-    batchesOf, drawSummary, findKeys, lookUpKeys, showProgress, sizeOf,
+    batchesOf, drawNames, drawSummary, findKeys, lookUpKeys, showProgress, sizeOf,
 } from './bulk_keys.js';
 import { bulkStoreOf } from './bulk_stores.js';
 import { run } from './commands_api.js';
@@ -10,11 +10,10 @@ import { openDialog } from './dialog.js';
 import { NO_LEASE } from './edit_etcd.js';
 import { isError, throwError } from './edit_redis.js';
 import { persist } from './edit_save.js';
-import { decodeUtf8, drawName, isUtf8 } from './keys_bytes.js';
+import { decodeUtf8, isUtf8 } from './keys_bytes.js';
 import { drawWarning, quiet } from './keys_range.js';
 
 const FILE_SIZE_MAX = 256 * 1024 * 1024;
-const NAMED_MAX = 10; // of the keys that the file lacks
 const DOWNLOAD_MS = 60000; // for the browser to read the file
 
 const bytesOf = (bytes) => (isUtf8(bytes) ? decodeUtf8(bytes) : { base64: btoa(bytes) });
@@ -98,8 +97,7 @@ async function writeFile(db, keys, node, signal) {
 function drawMissing(keys, missing) {
     return drawWarning(`Exported ${formatCount(keys.length - missing.length)} of ` +
         `${formatAmount(keys.length, 'key')}. Deleted or expired since the preview: `,
-    missing.slice(0, NAMED_MAX).map((key, at) => [at > 0 ? ', ' : null, drawName(key)]),
-    missing.length > NAMED_MAX ? ' and others.' : '.');
+    drawNames(missing), '.');
 }
 
 export async function exportKeys(selection) {

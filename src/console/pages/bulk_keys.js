@@ -5,20 +5,26 @@ import {
 import { persist } from './edit_save.js';
 import { ask, decode } from './keys_api.js';
 import { drawName } from './keys_bytes.js';
-import { patternOf } from './keys_list.js';
+import { escapeGlob, patternOf } from './keys_list.js';
 import { quiet } from './keys_range.js';
 
 const KEYS_MAX = 1000 * 1000;
 const PAGE_KEYS = 1000;
+const NAMED_MAX = 10; // of the keys in a message
 const SAMPLE_SIZE = 10;
 
 // Returns the pattern of the keys that the list shows, with those in its folders.
 export function patternOfList({ prefix = '', search }) {
-    return search ? patternOf(search) : `${prefix.replace(/[*?[\]\\]/g, '\\$&')}*`;
+    return search ? patternOf(search) : `${escapeGlob(prefix)}*`;
 }
 
 const keysOf = (entries) => entries.filter(({ key, until }) => key !== undefined && !until)
     .map(({ key, type, size = 0 }) => ({ key: decode(key), type, size }));
+
+export function drawNames(names) {
+    return [names.slice(0, NAMED_MAX).map((key, at) => [at > 0 ? ', ' : null, drawName(key)]),
+        names.length > NAMED_MAX ? ' and others' : null];
+}
 
 export function showProgress(node, done, all, text) {
     show(node, element('p', { class: 'quiet status number' },

@@ -12,6 +12,7 @@ import { ANY, keyGuard, loadKeyState, loadStates, storeOf } from './edit_save.js
 import { KINDS, UNIQUE, insertionOf, removalOf } from './edit_slots.js';
 import { ask, bytesOfText, decode, unless } from './keys_api.js';
 import { decodeUtf8, indentJson } from './keys_bytes.js';
+import { escapeGlob } from './keys_list.js';
 import { isCut } from './keys_range.js';
 
 const GONE = 'this has just been changed or removed';
@@ -157,7 +158,7 @@ async function loadSuggestion(open, name) {
         return { label: 'suggestion', before: null };
     }
     const guard = await loadPart(open, { kind: 'revision' });
-    const match = name.replace(/[*?[\]\\]/g, '\\$&');
+    const match = escapeGlob(name);
     let page = {};
     do {
         page = await ask('value', { db, key, match, from: page.next && decode(page.next) });

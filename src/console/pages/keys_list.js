@@ -35,6 +35,9 @@ export const elementNames = (type) => ELEMENTS[type] ?? ['element'];
 const isPattern = (search) => /[*?[]/.test(search);
 const quote = (text) => text.replace(/\\/g, '\\\\');
 
+// Returns the pattern that matches only this text.
+export const escapeGlob = (text) => text.replace(/[*?[\]\\]/g, '\\$&');
+
 // Text without wildcards is searched for anywhere in a name.
 export function patternOf(search) {
     return isPattern(search) ? search : `*${quote(search)}*`;
