@@ -49,7 +49,7 @@ bool admission_log_in(struct viewer *viewer, const struct map *map,
 /* Replaces admission_log_in for a guest, whose ACL user another server has logged in. */
 void admission_adopt_guest(struct viewer *viewer, const struct map *map);
 
-/* The refusal at a server of another shard than 0. */
+/* The error for an etcd login or write at a server outside shard 0. */
 extern const char admission_etcd_shard_sentence[];
 
 #endif

@@ -26,7 +26,7 @@ struct responses {
 /* How a route covers the shards. */
 struct spread {
     bool takes_key;        /* With `key`, only the key's shard is asked. */
-    bool ignores_keyspace; /* Otherwise only database 0 is divided among the shards. */
+    bool ignores_keyspace; /* Asks all shards, whichever database is selected. */
     bool may_be_partial;   /* The parameter `partial` lets it do without shards that are down. */
     /* Replaces parameters for one of several shards, or fails the query. May be NULL. `room` must
      * hold any new text. */

@@ -3,7 +3,7 @@ import { runEdit } from './edit_dialog.js';
 import { listEntries } from './edit_history.js';
 import { keyGuard, storeOf } from './edit_save.js';
 
-// Another key may have taken the old name since, and its guard could not tell.
+// Refuses the undo after a later rename. A new key may have the old name, and pass the guard.
 async function checkName({ id, db, key, undo }) {
     const isRenaming = (other) => other.id > id && other.db === db && other.key === key &&
         other.undo?.parts[0].slot.kind === 'name';
@@ -20,7 +20,7 @@ export async function undoEdit(entry) {
         .map((expiry) => storeOf(db).hasEnded(db, expiry)))).includes(true);
     const warning = hasExpired ? 'The old expiry time has passed, so this may expire immediately.'
         : null;
-    const guards = undo.guards ?? [keyGuard(db, key)]; // Earlier releases stored none.
+    const guards = undo.guards ?? [keyGuard(db, key)]; // Release 0.8 stored no guards.
     await runEdit({ title: `Undo: ${entry.title}`, key,
         build: () => ({ ...undo, guards, warning, hasExpired, verb: 'Undo', undoes: id }) });
 }

@@ -37,8 +37,7 @@ bool routes_take(struct routes *routes, const struct http_request *request,
                  const struct io_address *sender, const struct http_server *server, struct buf *out,
                  struct forward *ret_forward);
 
-/* Returns the server for a request, and sets forward->upstreams. Returns as upstreams_choose does.
- */
+/* Returns the server for a request, or NULL if none is up. Sets forward->upstreams to its shard. */
 const struct upstream *routes_choose(const struct routes *routes, struct forward *forward);
 
 /* Appends a refusal, which tells the page that its request had no effect. */

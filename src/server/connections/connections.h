@@ -132,7 +132,7 @@ struct client_connection {
     bool is_at_etcd_port;
     bool is_at_direct_port;
     bool is_direct; /* It addresses only this shard, as at the direct port: see route_forwards. */
-    bool wants_all_shards; /* also if the cluster has no direct port: the shell and the console */
+    bool wants_all_shards; /* Forward its requests even if the cluster has no direct port. */
     bool is_guest;         /* Its client is connected to another server: shards/proxy/README.md. */
     bool is_remote;        /* The client's address is not a loopback address. */
     bool is_tunnel; /* It has come to the HTTP port through the client port: console/tunnel.c. */

@@ -71,7 +71,7 @@ static void fail_waiting(struct proxy *proxy, unsigned shard)
     (void)snprintf(cause, sizeof cause,
                    "CLUSTERDOWN this server cannot reach a leader of shard %u: %s", shard,
                    proxy->server->shared.has_old_server
-                       ? "servers of release 0.8 take no forwarded requests, so upgrade them"
+                       ? "release 0.8 does not accept forwarded requests, so upgrade all servers"
                        : "see `kvapp client health`");
     LIST_EACH_SAFE (struct tunnel, tunnel, &carrier->waiting, waiting) {
         if (tunnel_is_busy(tunnel)) {

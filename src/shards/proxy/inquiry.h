@@ -1,5 +1,5 @@
 /*
- * Inquiries: reads that are no Redis commands, such as those of the console's key browser. Any
+ * An inquiry is a read that is not a Redis command, such as one of the console's key browser. Any
  * connection can ask several shards at once, through tunnels of its own. Each shard's leader
  * replies after a linearizable read, as the connection's user. An inquiry whose link is lost is
  * sent again.
@@ -34,8 +34,8 @@ bool inquiry_reply(const struct inquiry *inquiry, unsigned shard, struct slice *
 struct inquiry_handler {
     /* Returns the state for the other two functions. `guest` is logged in as the client's user. */
     void *(*begin)(struct client_connection *guest, struct slice question);
-    /* Called in each turn, until it appends the reply and returns true. It must cause the turns
-     * that it needs. */
+    /* Called in each turn of the event loop, until it appends the reply and returns true. To be
+     * called again, it must set a timer or wake the node. */
     bool (*step)(void *state, struct buf *reply);
     void (*end)(void *state);
 };

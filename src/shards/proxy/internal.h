@@ -138,7 +138,7 @@ struct relay {
     bool is_streaming;    /* The client has got the beginning of that job's reply. */
     bool has_replies;     /* Pushes must wait, or they could overtake a reply. */
     bool must_close;      /* The client can get no correct reply. */
-    bool is_inquiry;      /* Its connection has another protocol: inquiry.c. */
+    bool is_inquiry;      /* It serves an inquiry (inquiry.c), not a Redis client. */
     struct buf pushes;
 };
 

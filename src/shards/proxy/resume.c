@@ -280,9 +280,9 @@ const struct result *resume_prepare(struct client_connection *connection, struct
     }
     if (!request->is_read && !connection->front->shards->has_direct_port &&
         view_level(connection->front->node) < LEVEL_TUNNELS) {
-        return fail(
-            guest, KV_ERR_REFUSED,
-            "the key's shard takes no forwarded writes before `kvapp client upgrade finish`");
+        return fail(guest, KV_ERR_REFUSED,
+                    "this key is in another shard: to write it from here, run `kvapp client "
+                    "upgrade finish`");
     }
     if (redis->batch.is_blocking && *timeout_ms > 0) {
         *timeout_ms = larger(minus(*timeout_ms, guest->round.waited_ms), 1);

@@ -246,7 +246,7 @@ static void cmd_spanslots(const struct handler_call *call)
 static void cmd_allshards(const struct handler_call *call)
 {
     if (view_level(call->front->node) < LEVEL_TUNNELS) {
-        resp_error(call->writer, "ERR this needs `kvapp client upgrade finish`");
+        resp_error(call->writer, "ERR KV.ALLSHARDS needs `kvapp client upgrade finish`");
     } else if (call->connection->is_direct) {
         resp_error(call->writer,
                    "ERR this connection is limited to one shard: use the client port");

@@ -316,7 +316,7 @@ void searchers_new(struct sharded *run);
 /* A shard loses its data, and perhaps the index. */
 void searchers_note_loss(struct sharded *run);
 
-/* ---- the directory migration ---- */
+/* ---- migration/ ---- */
 
 void migrator_new(struct sharded *run);
 void migrator_free(struct sharded *run);

@@ -19,7 +19,7 @@ struct redis_link {
     uint8_t database;              /* that the connection has selected */
     struct buf result;
     bool has_no_shards;
-    enum { SHARDS_OF_PORT, ONE_SHARD, ALL_SHARDS } wanted; /* whose keys its server is to serve */
+    enum { SHARDS_OF_PORT, ONE_SHARD, ALL_SHARDS } wanted; /* which keys the server should serve */
     struct redis_link *forwarder; /* for keys, if the cluster has shards; NULL until first use */
 };
 

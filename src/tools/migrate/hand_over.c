@@ -3,7 +3,7 @@
 #include "base/number.h"
 #include "config/program/interrupt.h"
 
-/* It belongs to no link. Its value is the intent, and the number of shards at that time. */
+/* This record belongs to no link. It holds the intent, and the shard count at the cut-over. */
 #define RECORD_RECEIPT "cut-over"
 
 enum { RETRY_MS = 100 };
@@ -25,7 +25,7 @@ bool hand_over_find_receipt(struct target *shard, uint64_t *ret_shard_count)
     if (text_split(&receipt, ' ').size == 0) {
         *ret_shard_count = 0;
     } else if (!number_parse_digits(receipt, ret_shard_count)) {
-        *ret_shard_count = SHARDS_MAX; /* Earlier versions stored only the intent. */
+        *ret_shard_count = SHARDS_MAX; /* Release 0.8 stored only the intent. */
     }
     return true;
 }

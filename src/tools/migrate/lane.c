@@ -110,8 +110,8 @@ static bool resend(struct applier *applier, struct lane *lane, const struct sour
     return true;
 }
 
-/* A split changes the epoch, as a takeover does. Only a directory that is read after the epoch can
- * tell them apart. */
+/* Both a split and a takeover change the link's epoch. To tell them apart, read the shard directory
+ * again after seeing a new epoch. */
 static bool find_link(const struct applier *applier, struct lane *lane, struct source_link *stored)
 {
     return target_find(lane->target, stored) &&

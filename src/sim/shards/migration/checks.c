@@ -82,7 +82,7 @@ static void check_opened(const struct shard_node *server, const struct mock_key 
     }
 }
 
-/* The moment between two shards' FINISH is too short for chance. */
+/* May kill the cut-over, since a random fault rarely falls between two shards' FINISH. */
 static void take_opening(const struct shard_node *server)
 {
     struct sharded *run = server->group->run;
