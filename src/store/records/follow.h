@@ -32,8 +32,8 @@
  * name, for what a rollback must know about the cut-over. Such records outlast all links.
  *
  * While a keyspace has a link (store/values/links.h), it refuses all other writes, and nothing in
- * it is purged or evicted. Reads hide expired keys. Followed writes see them, because the source
- * may have executed those writes before the keys expired.
+ * it is purged or evicted. Reads hide expired keys, at most 100 ms late. Followed writes see them,
+ * because the source may have executed those writes before the keys expired.
  *
  * While a Redis link is partial, reads of keys are refused as well.
  *

@@ -12,6 +12,10 @@
 #include "base/assert.h"
 #include "store/values/map.h"
 
+/* A tree knows only its earliest expiry, so an expired key that waits for its source hides the
+ * later ones. The cluster time must then advance at this interval. */
+enum { FOLLOWED_TICK_MS = 100 };
+
 /* A source deletes its expired keys itself. */
 static unsigned first_to_purge(const struct map *map)
 {
@@ -21,8 +25,11 @@ static unsigned first_to_purge(const struct map *map)
 uint64_t map_next_expiry(const struct map *map)
 {
     uint64_t next_ms = UINT64_MAX;
-    for (unsigned i = first_to_purge(map); i < map->database_count; i++) {
-        const uint64_t earliest_ms = items_earliest(&map->databases[i].items);
+    for (unsigned i = 0; i < map->database_count; i++) {
+        uint64_t earliest_ms = items_earliest(&map->databases[i].items);
+        if (earliest_ms <= map->time_ms && i < first_to_purge(map)) {
+            earliest_ms = map->time_ms + FOLLOWED_TICK_MS;
+        }
         next_ms = earliest_ms < next_ms ? earliest_ms : next_ms;
     }
     return next_ms;

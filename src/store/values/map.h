@@ -328,8 +328,8 @@ void map_swap(struct map *map, unsigned first, unsigned second);
  * fields count by the work of removing them (fields_purge). */
 uint64_t map_purge(struct map *map, uint64_t count_max);
 
-/* Returns the earliest expiry of a key or field in all databases, or UINT64_MAX if there is none.
- */
+/* Returns when the next key or field expires in any database, or UINT64_MAX. That time has been
+ * reached only if map_purge has work to do. */
 uint64_t map_next_expiry(const struct map *map);
 
 /* Appends an item from a snapshot to the database, with all of its facts. The value is as for

@@ -144,6 +144,23 @@ def nothing_expires_for_the_source_even_after_a_restart(env: Environment) -> Non
 
 
 @case()
+def keys_expire_for_readers_while_the_source_is_silent(env: Environment) -> None:
+    cluster = env.cluster()
+    with (resp.Connection(cluster.wait_leader().client_address) as redis,
+          resp.Connection(cluster.followers()[0].client_address) as follower):
+        epoch = redis.ask("KV.FOLLOW", "START", "old", "REDIS", "redis://old:6379")
+        follow(redis, epoch, "", "1", ("SET", "first", 1, "PX", 300), ("SET", "next", 2, "PX", 900),
+               ("SET", "lasting", 3, "EX", 1000), ("HSET", "h", "f", 4, "g", 5),
+               ("HPEXPIRE", "h", 900, "FIELDS", 1, "f"))
+        time.sleep(0.35)
+        expect_equal(follower.ask("GET", "first"), None, "the first key to expire")
+        time.sleep(0.75)
+        expect_equal(follower.pipeline([("MGET", "next", "lasting"), ("HKEYS", "h")]),
+                     [[None, b"3"], [b"g"]], "what expires after it")
+        expect_equal(follow(redis, epoch, "1", "2", ("INCR", "next")), [b"OK", 3], "a late write")
+
+
+@case()
 def a_failed_write_breaks_the_link_until_it_is_reset(env: Environment) -> None:
     with resp.Connection(env.cluster(size=1).servers[0].client_address) as redis:
         epoch = redis.ask("KV.FOLLOW", "START", "old", "REDIS", "redis://old:6379")
