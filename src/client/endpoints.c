@@ -180,18 +180,21 @@ void endpoint_explain_timeout(struct kvapp_client *client)
     const struct connection *connection = &target->connection;
     unsigned long long timeout_ms = client->timeout_us / 1000;
     const char *out_of_reach = why_leader_is_out_of_reach(client);
+    /* The last attempt may have begun only just now, after many that failed for this cause. */
+    const char *earlier = client->last_problem;
+    const char *intro = earlier[0] != '\0' ? "; before that, " : "";
     if (connection->state == CONNECTION_OPEN && !list_empty(&target->sent)) {
-        client_explain(client, "timed out after %llu ms: %s is connected but does not reply",
-                       timeout_ms, connection->address);
+        client_explain(client, "timed out after %llu ms: %s is connected but does not reply%s%s",
+                       timeout_ms, connection->address, intro, earlier);
     } else if (connection->state == CONNECTION_OPEN && target->is_logging_in) {
-        client_explain(client, "timed out after %llu ms: %s does not reply to the login",
-                       timeout_ms, connection->address);
+        client_explain(client, "timed out after %llu ms: %s does not reply to the login%s%s",
+                       timeout_ms, connection->address, intro, earlier);
     } else if (out_of_reach != NULL) {
         client_explain(client, "timed out after %llu ms: %s, which this client cannot reach: %s",
                        timeout_ms, client->last_problem, out_of_reach);
     } else if (connection->state == CONNECTION_CONNECTING) {
-        client_explain(client, "timed out after %llu ms while connecting to %s: %s", timeout_ms,
-                       connection->address, connection_wait_reason(connection));
+        client_explain(client, "timed out after %llu ms while connecting to %s: %s%s%s", timeout_ms,
+                       connection->address, connection_wait_reason(connection), intro, earlier);
     } else if (client->last_problem[0] != '\0') {
         client_explain(client, "timed out after %llu ms: %s", timeout_ms, client->last_problem);
     } else if (connection->state == CONNECTION_OPEN) {
