@@ -1,6 +1,7 @@
 /* What Redis clients do, for the metrics, `top` and the web page. */
 #include "redis/connection.h"
 
+#include "base/amounts.h"
 #include "base/json.h"
 #include "redis/replicas/replication.h"
 #include "server/connections/front.h"
@@ -98,8 +99,11 @@ static void count_commands(const struct command_stats_table *table, struct comma
     }
 }
 
+/* A relayed request counts only at the server that has executed it. */
 void redis_count_commands(const struct front *front, struct command_counts *counts)
 {
     count_commands(&front->redis->command_stats, counts);
+    counts->reads = minus(counts->reads, front->redis->stats.relayed_reads);
+    counts->writes = minus(counts->writes, front->redis->stats.relayed_writes);
     count_commands(&front->redis->stats.scripts, counts);
 }

@@ -46,6 +46,12 @@ static void add_counted(struct writing *writing)
     }
 }
 
+static void count_relayed(struct server_stats *stats, const struct command_row *row)
+{
+    stats->relayed_writes += (row->flags & ROW_WRITES) != 0;
+    stats->relayed_reads += (row->flags & (ROW_READS | ROW_WRITES)) == ROW_READS;
+}
+
 /* Counts a request. Its reply is in `out` from `begin` on. */
 static void count_request(struct writing *writing, const struct redis_request *request,
                           const struct buf *out, size_t begin)
@@ -66,6 +72,9 @@ static void count_request(struct writing *writing, const struct redis_request *r
     }
     if (request->is_uncounted) {
         return;
+    }
+    if (request->is_relayed && outcome == COMMAND_OK) {
+        count_relayed(&writing->answered.connection->front->redis->stats, request->form.row);
     }
     if (request->form.row != writing->newest.row || outcome != writing->newest.outcome) {
         add_counted(writing);

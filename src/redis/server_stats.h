@@ -37,6 +37,8 @@ struct server_stats {
     size_t error_kinds;
     uint64_t error_count;               /* of all kinds */
     struct command_stats_table scripts; /* what scripts have called since the reset */
+    uint64_t relayed_reads;             /* successful requests that a guest has executed */
+    uint64_t relayed_writes;            /* likewise */
     /* Each counter's increase per second, measured each 100 ms: a ring. */
     uint64_t sampled_us;
     uint64_t sampled[RATE_COUNT];

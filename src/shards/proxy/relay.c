@@ -344,6 +344,7 @@ static void answer(struct relay *relay, struct job *job, struct slice reply)
     }
     reply.size = is_large && record_at(relay, job->record)->is_silent ? 0 : reply.size;
     pipeline_batch_answer(batch, job->record, reply);
+    record_at(relay, job->record)->is_relayed = true; /* even if it was translated for this shard */
     job->is_done = true;
 }
 
