@@ -24,7 +24,10 @@ foreach file : [
     test('http-' + fs.stem(file).substring(5), python, args: [files(file), binaries], kwargs: cases)
 endforeach
 
-foreach file : ['test_exact_edits.py', 'test_random_edits.py']
+foreach file : [
+    'test_exact_edits.py', 'test_random_edits.py', '../shards/test_cluster_page.py',
+    '../shards/test_console_pages.py',
+]
     test(
         'firefox-' + fs.stem(file).substring(5),
         python,

@@ -27,7 +27,7 @@ def press_with_shift(browser: Browser, key: str) -> None:
 
 
 def paste(browser: Browser, text: str) -> None:
-    browser.call("/goog/cdp/execute", {"cmd": "Input.insertText", "params": {"text": text}})
+    browser.run("document.execCommand('insertText', false, arguments[0])", text)
 
 
 def tab_to(browser: Browser, label: str) -> None:

@@ -5,8 +5,8 @@ endforeach
 
 # Sharded clusters of real servers.
 foreach file : [
-    'test_backup.py', 'test_check_slots.py', 'test_console.py', 'test_console_pages.py',
-    'test_health.py', 'test_history.py',
+    'test_backup.py', 'test_check_slots.py', 'test_cluster_page.py', 'test_console.py',
+    'test_console_pages.py', 'test_health.py', 'test_history.py',
     'test_direct_port.py', 'test_following.py', 'test_functions.py', 'test_pins.py',
     'test_proxy.py', 'test_proxy_failures.py', 'test_proxy_messages.py',
     'test_init.py', 'test_machines.py', 'test_migration.py', 'test_move.py', 'test_restore.py',

@@ -38,10 +38,13 @@ void http_activity_write(const struct client_connection *connection, struct buf 
 
 /* ---- http_shards.c ---- */
 
-/* For /cluster: appends `shard`, and `shards` with the condition of each. */
+/* For /cluster: appends `shard`, and `shards` with the condition of each, if there are shards. */
 void http_shards_put_overview(const struct front *front, struct buf *out);
 
-/* For /session: appends `shard` and `shard_count`. */
+/* Appends this server's panel "split". The keys must be loaded. */
+void http_shards_put_split(const struct front *front, struct buf *out);
+
+/* For /session: appends `shard` and `shard_count`, if there are shards. */
 void http_shards_put_session(const struct front *front, struct buf *out);
 
 /* ---- panels.c ---- */

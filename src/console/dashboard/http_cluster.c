@@ -6,6 +6,7 @@
 #include "cluster/peers/reports.h"
 #include "server/connections/front.h"
 #include "server/http_port/http_status.h"
+#include "store/records/machines.h"
 
 #include <inttypes.h>
 
@@ -80,6 +81,45 @@ static void put_voters(const struct members *members, struct buf *out)
     buf_put_u8(out, ']');
 }
 
+/* Lists the machine's placements in this shard, including those of members that were removed. */
+static void put_machine(struct slice description, const struct machine_record *machine,
+                        struct buf *out)
+{
+    struct placement placement;
+    json_next_object(out);
+    json_put_text(out, "name", machine->name);
+    json_put_text(out, "state", machine_state_name(description, machine));
+    json_begin_array(out, "placements");
+    for (struct reader at = reader_of(description); description_next_placement(&at, &placement);) {
+        if (strcmp(placement.machine, machine->name) == 0) {
+            json_next_object(out);
+            json_put_number(out, "shard", placement.shard);
+            json_put_number(out, "id", placement.id);
+            json_put_text(out, "address", placement.address);
+            buf_put_u8(out, '}');
+        }
+    }
+    buf_print(out, "]}");
+}
+
+static void put_machines(const struct front *front, struct buf *out)
+{
+    const struct map *map = view_of(front->node).has_keys ? kv_map(view_keys(front->node)) : NULL;
+    if (map == NULL) {
+        return;
+    }
+    struct buf description = {0};
+    struct machine_record machine;
+    machines_describe(map, &description);
+    json_begin_array(out, "machines");
+    for (struct reader at = reader_of(buf_slice(&description));
+         description_next_machine(&at, &machine);) {
+        put_machine(buf_slice(&description), &machine, out);
+    }
+    buf_put_u8(out, ']');
+    buf_done(&description);
+}
+
 void http_cluster_write(struct front *front, struct buf *out)
 {
     const struct members members = view_members(front->node);
@@ -98,6 +138,7 @@ void http_cluster_write(struct front *front, struct buf *out)
         put_member(front, &members.at[i], out);
     }
     buf_put_u8(out, ']');
+    put_machines(front, out);
     panels_put_migration(front, out);
     http_shards_put_overview(front, out);
     buf_print(out, "}\n");

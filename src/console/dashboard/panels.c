@@ -10,6 +10,8 @@
 #include "base/amounts.h"
 #include "base/json.h"
 #include "cluster/interface/migration.h"
+#include "scripts/runner/script_runner.h"
+#include "scripts/state/script.h"
 #include "server/connections/front.h"
 
 enum { LINKS_SHOWN_MAX = 16 };
@@ -83,16 +85,31 @@ static void put_quarantine(const struct front *front, struct buf *out)
     buf_put_u8(out, '}');
 }
 
+static void put_script(const struct front *front, struct buf *out)
+{
+    const struct script_state *script = script_runner_paused(front->node);
+    if (script == NULL) {
+        json_put_null(out, "script");
+        return;
+    }
+    json_begin_object(out, "script");
+    json_put_number(out, "duration_ms", script_duration_ms(script));
+    json_put_bool(out, "is_function", script_is_function(script->running));
+    buf_put_u8(out, '}');
+}
+
 void panels_put_own(struct front *front, struct buf *out)
 {
     const struct group_view view = view_of(front->node);
     put_connections(front->clients, out);
     put_quarantine(front, out);
+    put_script(front, out);
     if (!view.is_recovered || !view.has_keys) {
         return;
     }
     put_cache(front, out);
     put_memory(front, out);
+    http_shards_put_split(front, out);
     for (size_t i = 0; front->clients->protocols[i] != NULL; i++) {
         if (front->clients->protocols[i]->put_panels != NULL) {
             front->clients->protocols[i]->put_panels(front, out);

@@ -9,7 +9,7 @@ import { openSlowLog } from './activity_slowlog.js';
 import { drawError } from './activity_tools.js';
 import { loadTable } from './commands_table.js';
 import { drawEditingOff, drawNotice } from './commands_views.js';
-import { element, fetchJson, isProxied, show } from './common.js';
+import { chosenServer, element, fetchJson, isProxied, show } from './common.js';
 import { currentState, link } from './keys_api.js';
 import { decodeUtf8 } from './keys_bytes.js';
 import { firstSession, offerLogin } from './login.js';
@@ -94,7 +94,8 @@ async function openKeys({ body, signal }) {
 
 async function openView({ title, open, needs }, context) {
     const login = await firstSession;
-    shown = { id: shown.id ?? login?.id, shard: login?.shard };
+    const { id, shard } = chosenServer() ?? login ?? {};
+    shown = { id: shown.id ?? id, shard: login?.shard === undefined ? undefined : shard };
     showServer();
     if (needs && login?.may_edit === false) {
         show(context.body, drawEditingOff('this view'), element('p', {},

@@ -1,22 +1,24 @@
-// The page of a running cluster. While it is visible, it polls its server twice per second for the
-// status of all members.
+// The page of a running cluster. While it is visible, it polls twice per second for the status of
+// all members.
 import { watchActivity } from './activity.js';
 import { drawChart } from './chart.js';
 import { drawVerdict, leaderOf, problemsOf, verdictOf } from './cluster_health.js';
-import { linkTo, showMembers } from './cluster_members.js';
+import { drawMachines } from './cluster_machines.js';
+import { drawMembers, linkTo } from './cluster_members.js';
 import { drawPanels } from './cluster_panels.js';
-import { addSample, pastElections, setHistory } from './cluster_samples.js';
-import { showShards } from './cluster_shards.js';
+import { TIMEOUT_MS, pollCluster, pollHistory } from './cluster_poll.js';
+import { addSample, pastElections, samplesOf, setHistory } from './cluster_samples.js';
+import { drawShards, drawSplits } from './cluster_shards.js';
+import { drawTotals } from './cluster_totals.js';
 import {
-    becomeVisible, element, fetchJson, formatAge, formatBytes, formatCount, formatMicroseconds,
-    isProxied, most, sentenceOf, show, sleep, total,
+    ConsoleStopped, becomeVisible, element, formatCount, formatMicroseconds, isProxied, sentenceOf,
+    show, sleep,
 } from './common.js';
 import { admission, offerLogin } from './login.js';
 import { inShard, nameOf } from './servers.js';
 
 const PERIOD_MS = 500;
 const HISTORY_PERIOD_MS = 60 * 1000;
-const TIMEOUT_MS = 4000;
 const CHANGES_MAX = 20;
 
 const CHARTS = [
@@ -31,118 +33,106 @@ const CHARTS = [
 const place = (id) => document.getElementById(id);
 const timeOf = (time) => new Date(time).toLocaleTimeString();
 
-let last = null; // the last answer, with its `time`
+let last = null; // the last result of pollCluster, with its `time`
 let historyTime = 0; // when /history was last loaded
-let changes = []; // of the leader: {time, leader, term}, the newest first
+let changes = []; // of a leader: {time, shard, id, term, isFirst}, the newest first
+const leaders = new Map(); // each shard's newest change
 
 // ---- elections ----
 
-function showElections(leader, now) {
-    const [newest] = changes;
-    const id = leader ? leader.id : null;
-    if (!newest || newest.leader !== id || (leader && newest.term !== leader.term)) {
-        changes = [{ time: now, leader: id, term: leader ? leader.term : null }, ...changes]
-            .slice(0, CHANGES_MAX);
+function showElections(responses, now) {
+    for (const { shard, members } of responses) {
+        const { id, term } = leaderOf(members) ?? {};
+        const newest = leaders.get(shard);
+        if (!newest || newest.id !== id || newest.term !== term) {
+            leaders.set(shard, { time: now, shard, id, term, isFirst: !newest });
+            changes = [leaders.get(shard), ...changes].slice(0, CHANGES_MAX);
+        }
     }
     show(place('elections').querySelector('ol'), changes.map((change) => element('li', {},
         element('span', { class: 'quiet number' }, timeOf(change.time)), ' ',
-        change.leader === null
-            ? 'no leader' : `node ${change.leader} is the leader in term ${change.term}`)));
+        change.id === undefined ? `no leader${inShard(change.shard)}`
+            : `${nameOf(change)} is the leader in term ${change.term}`)));
 }
 
-// Returns the times of elections. The oldest change is only what the page found when it opened.
+// A shard's first change is only what the page found when it opened.
 function electionTimes() {
-    const seen = changes.map(({ time }) => time);
-    const first = seen.pop();
-    return [...pastElections().filter((time) => time < first), ...seen];
+    return [...pastElections().filter((time) => time < changes.at(-1).time),
+        ...changes.filter(({ isFirst }) => !isFirst).map(({ time }) => time)];
 }
 
-// ---- the whole cluster in four numbers ----
-
-function drawTotal(title, value, note, colour = 'plain') {
-    return element('div', { class: `card ${colour}` }, element('dt', {}, title),
-        element('dd', { class: 'value number' }, value), element('dd', { class: 'note' }, note));
-}
-
-function drawBackup(backup, problems) {
-    const colour = problems.some(({ problem }) => problem === 'backup_overdue')
-        ? 'warning' : 'plain';
-    return backup
-        ? drawTotal('Newest backup', `${formatAge(backup.age_seconds * 1000)} old`,
-            `by ${backup.by}`, colour)
-        : drawTotal('Newest backup', 'none', 'see kvapp client help backup', colour);
-}
-
-function drawArchive(archive, problems) {
-    const dateOf = (time) => new Date(time).toLocaleString(undefined, { timeZoneName: 'short' });
-    const isLate = problems.some(({ problem }) => problem.startsWith('archive_'));
-    const range = archive.last_revision === 0 ? 'no base backup yet'
-        : `${dateOf(archive.first_time_ms)} to ${dateOf(archive.last_time_ms)}`;
-    return drawTotal('Restorable range', range,
-        `in ${archive.place}, last updated ${formatAge(archive.lag_ms)} ago`,
-        `${isLate ? 'warning' : 'plain'} archive`);
-}
-
-function showTotals({ members, shard, backup, archive }, problems) {
-    const largest = (name) => most(members, (member) => member[name]);
-    const clients = total(members, (member) => member.clients);
-    show(place('totals'),
-        drawTotal(`Keys${inShard(shard)}`, formatCount(largest('keys') + largest('etcd_keys')),
-            `${formatBytes(largest('state_bytes'))} in memory`),
-        drawTotal('Clients', formatCount(clients), 'across all members'),
-        drawTotal('Elections', formatCount(largest('leader_changes')), 'since the servers started'),
-        drawBackup(backup, problems), ...(archive ? [drawArchive(archive, problems)] : []));
-}
-
-// ---- answers ----
+// ---- results ----
 
 function showVerdict(verdict, problems) {
     document.title = verdict.colour === 'good' ? 'kvapp' : `⚠ ${verdict.title} · kvapp`;
     show(place('health'), drawVerdict(verdict, problems));
 }
 
-// A server omits some panels while it executes a long command. They keep their last content.
-function complete(response) {
-    const members = response.members.map((member) => (member.memory === undefined ? member
-        : { etcd: last?.members.find(({ id }) => id === member.id)?.etcd, ...member }));
-    return { migration: last?.migration, ...response, members };
+function showSection(id, content) {
+    place(id).hidden = content === null;
+    show(place(id), content);
 }
 
-function showAnswer(answer) {
-    const now = Date.now();
-    const samples = addSample(answer, now);
-    const problems = problemsOf(answer.members);
-    last = { ...answer, time: now };
-    place('cluster').classList.remove('outdated');
-    show(place('source'), `the cluster as seen by ${nameOf(answer)}`);
-    showVerdict(verdictOf(answer), problems);
-    showShards(place('shards'), answer);
-    showMembers(place('members'), answer, problems);
-    showTotals(answer, problems);
-    showElections(leaderOf(answer.members), now);
+function showGraphs() {
+    const samples = samplesOf(last.covered);
     show(place('load'), CHARTS.map((chart) =>
         element('div', { class: 'card' }, drawChart(chart, samples, electionTimes()))));
-    show(place('panels'), drawPanels(answer, samples));
+    show(place('panels'), drawPanels(last, samples));
 }
 
-function showUnknown(title, detail) {
+function showCluster(cluster) {
+    const problems = problemsOf(cluster);
+    const machines = drawMachines(cluster, problems);
+    last = { ...cluster, time: Date.now() };
+    addSample(cluster, last.time);
+    place('cluster').classList.remove('outdated', 'empty');
+    show(place('source'), 'the cluster as seen by ', cluster.responses.length > 1
+        ? `${cluster.responses.length} nodes` : nameOf(cluster.responses[0]));
+    showVerdict(verdictOf(cluster), problems);
+    showSection('splits', drawSplits(cluster));
+    showSection('shards', drawShards(cluster));
+    showSection('machines', machines?.content ?? null);
+    showSection('members', machines?.hasAllMembers ? null : drawMembers(cluster, problems));
+    show(place('totals'), drawTotals(cluster, problems));
+    showElections(cluster.responses, last.time);
+    showGraphs();
+}
+
+function showUnknown(title, detail, colour = 'plain') {
     place('cluster').classList.add('outdated');
-    showVerdict({ colour: 'plain', title, detail });
+    showVerdict({ colour, title, detail });
 }
 
-// The server that hosts this page is not responding. Others may.
-function showSilence(refusal) {
-    const cause = refusal.status === 0 ? '' : `${sentenceOf(refusal)} `;
-    if (last === null) {
-        showUnknown('The server that hosts this page is not responding', cause);
-        return;
+// Returns the title, the detail and the colour. Only `kvapp console` has tried all servers.
+function explainSilence(refusal) {
+    const cause = refusal.status === 0 ? '' : sentenceOf(refusal);
+    if (refusal instanceof ConsoleStopped) {
+        return ['kvapp console has stopped', 'Run it again, and open its new link.'];
     }
-    const others = last.members.filter((member) => member.id !== last.id)
-        .map((member) => linkTo(member, last.shard, `node ${member.id}`))
-        .filter((link) => link !== null);
-    showUnknown(`Node ${last.id}, which hosts this page, is not responding`,
-        [`${cause}The data below is from ${timeOf(last.time)}.`,
-            others.map((link, at) => [at === 0 ? ' Try the page of ' : ' or ', link])]);
+    if (isProxied()) {
+        const all = last?.shards.length > 1 ? 'All shards' : 'All servers';
+        return refusal.status === 503 ? [`${all} are down or unreachable`, cause, 'bad']
+            : ['The server is not responding', cause];
+    }
+    if (last === null) {
+        return ['The server that hosts this page is not responding', cause];
+    }
+    const [{ id }] = last.responses;
+    const others = last.members.filter((member) => member.id !== id)
+        .map((member) => linkTo(member, `node ${member.id}`)).filter((link) => link !== null);
+    return [`Node ${id}, which hosts this page, is not responding`,
+        [cause, others.map((link, at) => [at === 0 ? ' Try the page of ' : ' or ', link]),
+            others.length > 0 ? '.' : null]];
+}
+
+function showSilence(refusal) {
+    const [title, detail, colour] = explainSilence(refusal);
+    showUnknown(title, [detail, last && ` The data below is from ${timeOf(last.time)}.`], colour);
+    place('cluster').classList.toggle('empty', last === null);
+    if (last !== null) {
+        addSample({ members: [] }, Date.now());
+        showGraphs();
+    }
 }
 
 function showRefusal(refusal) {
@@ -153,34 +143,26 @@ function showRefusal(refusal) {
     offerLogin(refusal);
 }
 
-// ---- asking ----
-
-// Returns {answer} or {refusal}.
-function ask(path) {
-    return fetchJson(path, { signal: AbortSignal.timeout(TIMEOUT_MS) })
-        .then((answer) => ({ answer }), (refusal) => ({ refusal }));
-}
+// ---- polling ----
 
 // Reloads the history regularly, and after polling has paused.
-async function loadHistory() {
+async function loadHistory(cluster) {
     const hasPaused = last !== null && Date.now() - last.time > TIMEOUT_MS;
     if (hasPaused || Date.now() - historyTime > HISTORY_PERIOD_MS) {
         historyTime = Date.now();
-        const { answer } = await ask('history');
-        if (answer !== undefined) {
-            setHistory(answer, Date.now());
-        }
+        await pollHistory(cluster)
+            .then((responses) => setHistory(responses, cluster.members, Date.now()), () => {});
     }
 }
 
 async function run() {
     for (;;) {
         await becomeVisible();
-        const { answer, refusal } = await ask('cluster');
+        const [{ value: cluster, reason: refusal }] = await Promise.allSettled([pollCluster()]);
         place('cluster').hidden = false;
-        if (answer !== undefined) {
-            await loadHistory();
-            showAnswer(complete(answer));
+        if (cluster !== undefined) {
+            await loadHistory(cluster);
+            showCluster(cluster);
         } else if (refusal.status === 0 || refusal.status >= 500) {
             showSilence(refusal);
         } else {

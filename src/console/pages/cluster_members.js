@@ -1,16 +1,16 @@
 // A card for each member: its role, and how far it is behind. A click shows its details.
 import {
-    element, formatAge, formatAmount, formatBytes, formatCount, isProxied, show,
+    element, formatAge, formatAmount, formatBytes, formatCount, isProxied, most,
 } from './common.js';
-import { urlOf } from './servers.js';
+import { inShard, urlOf } from './servers.js';
 
 const COLOURS = {
     leader: 'accent', follower: 'good', witness: 'good', learner: 'second', away: 'bad',
 };
 
 // Returns a link to the page of a member; null if this browser cannot reach it.
-export function linkTo(member, shard, text) {
-    const href = isProxied() && member.witness ? null : urlOf({ ...member, shard });
+export function linkTo(member, text) {
+    const href = isProxied() && member.witness ? null : urlOf(member);
     return href === null ? null : element('a', { href }, text);
 }
 
@@ -62,7 +62,7 @@ function numbersOf(member) {
 }
 
 function drawNumbers(member) {
-    const id = `numbers-${member.id}`;
+    const id = `numbers-${member.shard ?? 0}-${member.id}`;
     const numbers = numbersOf(member);
     return numbers.length === 0 ? null
         : element('details', { id, open: document.getElementById(id)?.open },
@@ -71,21 +71,31 @@ function drawNumbers(member) {
                 [element('dt', {}, title), element('dd', {}, text)])));
 }
 
-export function showMembers(place, { members, shard, id: own }, problems) {
-    const committed = Math.max(0, ...members.map((member) => member.commit || 0));
-    show(place, members.map((member) => {
-        const role = roleOf(member);
-        const name = `Node ${member.id}`;
-        const lags = problems.some((found) =>
-            found.member === member.id && found.problem === 'member_behind');
-        const colour = (lags && role !== 'away' ? null : COLOURS[role]) ?? 'warning';
-        const label = member.witness && role !== 'witness' ? `witness, ${role}` : role;
+// Returns {role, label, colour, progress}.
+export function conditionOf(member, members, problems) {
+    const role = roleOf(member);
+    const committed = most(members, ({ shard, commit }) => shard === member.shard && commit);
+    const lags = problems.some((found) => found.member === member.id &&
+        found.shard === member.shard && found.problem === 'member_behind');
+    return {
+        role,
+        label: member.witness && role !== 'witness' ? `witness, ${role}` : role,
+        colour: (lags && role !== 'away' ? null : COLOURS[role]) ?? 'warning',
+        progress: progressOf(member, committed),
+    };
+}
+
+export function drawMembers({ members, responses, covered }, problems) {
+    return members.map((member) => {
+        const { role, label, colour, progress } = conditionOf(member, members, problems);
+        const name = `Node ${member.id}${covered.length > 1 ? inShard(member.shard) : ''}`;
+        const isSource = covered.length === 1 && member.id === responses[0].id;
         return element('li', { class: `card member ${colour} ${role === 'leader' ? role : ''}` },
             element('header', {},
-                element('h3', {}, (member.id !== own && linkTo(member, shard, name)) || name),
+                element('h3', {}, (!isSource && linkTo(member, name)) || name),
                 element('span', { class: 'address quiet' }, member.address),
                 element('span', { class: 'pill' }, label)),
-            element('p', { class: 'progress number' }, progressOf(member, committed)),
+            element('p', { class: 'progress number' }, progress),
             drawNumbers(member));
-    }));
+    });
 }

@@ -5,6 +5,7 @@ import {
     element, formatAge, formatAmount, formatBytes, formatCount, formatMicroseconds, formatPercent,
     most, total,
 } from './common.js';
+import { inShard, totalOfShards } from './servers.js';
 
 const SLOW_ROWS_MAX = 5;
 const SLOW_AGE_SECONDS_MAX = 3600;
@@ -38,14 +39,14 @@ function drawQuarantine({ members }) {
         return null;
     }
     const held = members.filter((member) => member.quarantine?.held_index > 0);
-    const refuses = problemsOf(members).some(({ problem }) => problem === 'quarantine');
+    const refuses = problemsOf({ members }).some(({ problem }) => problem === 'quarantine');
     const colour = (held.length > 0 && 'bad') || (refuses && 'warning') || 'plain';
     return drawPanel('quarantine', 'Quarantine', colour,
         drawFacts(
-            ...held.map(({ id, quarantine }) =>
-                [`Node ${id}`, `held at entry ${quarantine.held_index}`]),
+            ...held.map(({ id, shard, quarantine }) =>
+                [`Node ${id}${inShard(shard)}`, `held at entry ${quarantine.held_index}`]),
             ['Crashes', formatCount(sumOf(parts, 'crashes'))],
-            ['Voided writes', formatCount(maxOf(parts, 'voided'))],
+            ['Voided writes', formatCount(totalOfShards(members, (one) => one.quarantine?.voided))],
             ['Refused requests', formatCount(sumOf(parts, 'refused'))]),
         drawNote('A request has crashed a server. ', held.length > 0
             ? [code('kvapp client health'), ' shows the next steps.']
@@ -90,8 +91,8 @@ function drawMigration({ migration }, samples) {
 function drawReplicas({ members }) {
     const parts = partsOf(members, 'replicas');
     return parts.length === 0 ? null : drawPanel('replicas', 'Redis replicas', 'plain', drawFacts(
-        ...members.filter(({ replicas }) => replicas).map(({ id, replicas }) =>
-            [`Node ${id}`, `${replicas.online} of ${replicas.count} online`]),
+        ...members.filter(({ replicas }) => replicas).map(({ id, shard, replicas }) =>
+            [`Node ${id}${inShard(shard)}`, `${replicas.online} of ${replicas.count} online`]),
         ['Largest lag', formatBytes(maxOf(parts, 'lag_bytes'))],
         ['Full syncs', formatCount(sumOf(parts, 'full_syncs'))],
         ['Dropped by a server', formatCount(sumOf(parts, 'dropped'))]));
@@ -112,7 +113,8 @@ function drawCache({ members }, samples) {
             ['Policy', parts[0].policy],
             ['Hit rate since startup',
                 lookups > 0 ? formatPercent(100 * sumOf(parts, 'hits') / lookups) : 'no reads'],
-            ['Evictions since startup', formatCount(maxOf(parts, 'evictions'))]),
+            ['Evictions since startup',
+                formatCount(totalOfShards(members, ({ cache }) => cache?.evictions))]),
         drawChart({
             title: 'Hit rate', curves: curve('hitRate', 'good'), format: formatPercent,
             round: () => 100,
@@ -178,7 +180,8 @@ function drawClients({ members }, samples) {
 
 function drawSlow({ members }) {
     const rows = members
-        .flatMap(({ id, slow }) => (slow?.newest ?? []).map((request) => ({ ...request, id })))
+        .flatMap(({ id, shard, slow }) =>
+            (slow?.newest ?? []).map((request) => ({ ...request, id: `${id}${inShard(shard)}` })))
         .filter(({ age_seconds: age }) => age <= SLOW_AGE_SECONDS_MAX)
         .sort((one, other) => one.age_seconds - other.age_seconds).slice(0, SLOW_ROWS_MAX);
     const cells = (tag, texts) => element('tr', {}, texts.map((text) => element(tag, {}, text)));

@@ -144,15 +144,37 @@ function replaceProxyPage({ status }) {
         { status: isDenial ? 403 : 502 });
 }
 
+// Returns the URL below which `kvapp console` forwards requests to this server only.
+export const proxyUrlOf = ({ id, shard }) =>
+    `${location.origin}/node/${shard ? `${shard}.` : ''}${id}/`;
+
+// Returns the server {id, shard} that the user has chosen in `kvapp console`, or null.
+export function chosenServer() {
+    const [, shard = 0, id] = /^\/node\/(?:(\d+)\.)?(\d+)\//.exec(location.pathname) ?? [];
+    return isProxied() && id ? { id: Number(id), shard: Number(shard) } : null;
+}
+
+// A chosen server is only preferred. While it cannot serve, another one does, if possible of its
+// shard. The address of the page may contain a password, with which fetch fails, so it is omitted.
+async function resolveUrl(name, signal) {
+    const own = new URL(name, location.origin + location.pathname);
+    const chosen = chosenServer();
+    if (chosen === null || name === 'proxy' || URL.canParse(name)) {
+        return own;
+    }
+    const { servers = [] } = await fetchJson('proxy', { signal }).catch(() => ({}));
+    const inShard = servers.filter(({ shard = 0 }) => shard === chosen.shard);
+    const server = inShard.find(({ id, is_ready: isReady }) => id === chosen.id && isReady) ??
+        inShard.find((one) => one.is_default && one.is_ready);
+    return new URL(name, server ? proxyUrlOf(server) : location.origin);
+}
+
 // Sends a request to the server of this page, as the session's user. `login` has further fields for
 // the header Kvapp-Login. Only kvapp's own responses have the header Kvapp-Status.
-//
-// The address of the page may contain a password, with which fetch fails, so the URL is made
-// without it.
-export function fetchResponse(name, { login, ...options } = {}) {
+export async function fetchResponse(name, { login, ...options } = {}) {
     const fields = Object.entries({ session: sessionId(), ...login })
         .filter(([, value]) => value !== undefined);
-    return fetch(new URL(name, location.origin + location.pathname), {
+    return fetch(await resolveUrl(name, options.signal), {
         ...options,
         headers: {
             ...options.headers,
@@ -180,8 +202,17 @@ export class Refusal extends Error {
 }
 
 export function sentenceOf({ message }) {
-    return `${message.charAt(0).toUpperCase()}${message.slice(1)}.`;
+    return `${message.replace(/^(?!kvapp )./, (letter) => letter.toUpperCase())}.`;
 }
+
+export class ConsoleStopped extends Refusal {
+    constructor() {
+        super(0, 'kvapp console has stopped. Run it again, and open its new link');
+    }
+}
+
+const isConsoleRunning = () =>
+    fetch('/icon.svg', { cache: 'no-store' }).then(() => true, () => false);
 
 // As fetchData, but returns the parsed response, or throws a Refusal. Its status is 0 if the server
 // does not respond.
@@ -193,7 +224,9 @@ export async function fetchJson(name, options) {
             return await reply.json();
         }
     } catch {
-        throw new Refusal(0, 'the server that hosts this page is not responding');
+        throw isProxied() && !options?.signal?.aborted && !await isConsoleRunning()
+            ? new ConsoleStopped()
+            : new Refusal(0, 'the server that hosts this page is not responding');
     }
     throw new Refusal(reply.status, (await reply.text()).trim());
 }

@@ -1,8 +1,9 @@
 // The key browser. The fragment of the address holds its state. The list and the value are loaded
 // again every two seconds while somebody sees the page; a search or type filter runs only once.
 import { drawVerdict, problemsOf, verdictOf } from './cluster_health.js';
+import { pollCluster } from './cluster_poll.js';
 import {
-    becomeVisible, element, fetchData, formatCount, formatType, sentenceOf, show, sleep,
+    becomeVisible, element, formatCount, formatType, sentenceOf, show, sleep,
 } from './common.js';
 import { loadPermissions, permissions } from './edit_buttons.js';
 import { startActions } from './keys_actions.js';
@@ -219,14 +220,13 @@ function showState() {
 }
 
 // The verdict needs +info, which a user of this page may lack. It is then left out.
-async function loadHealth(signal) {
-    const reply = await fetchData('cluster', { signal }).catch(() => null);
-    const answer = reply?.ok ? await reply.json().catch(() => null) : null;
-    place('health').hidden = answer === null;
-    if (answer !== null) {
-        show(place('health'), drawVerdict(verdictOf(answer), problemsOf(answer.members)));
+async function loadHealth() {
+    const [{ value: cluster, reason: refusal }] = await Promise.allSettled([pollCluster()]);
+    place('health').hidden = cluster === undefined;
+    if (cluster !== undefined) {
+        show(place('health'), drawVerdict(verdictOf(cluster), problemsOf(cluster)));
     }
-    return reply === null || reply.ok || reply.status >= 500;
+    return cluster !== undefined || refusal.status === 0 || refusal.status >= 500;
 }
 
 function refresh() {

@@ -3,6 +3,7 @@ page_files = custom_target(
     input: [
         'activity.js', 'chart.js', 'cluster.css', 'cluster.html', 'cluster.js', 'cluster_health.js',
         'cluster_members.js', 'cluster_panels.js', 'cluster_samples.js', 'cluster_shards.js',
+        'cluster_machines.js', 'cluster_poll.js', 'cluster_totals.js',
         'activity.css', 'activity.html', 'activity_clients.js', 'activity_monitor.js',
         'activity_page.js', 'activity_slowlog.js', 'activity_tools.js', 'monitor_lines.js',
         'commands.css', 'commands.html', 'commands.js', 'commands_help.js', 'commands_history.js',

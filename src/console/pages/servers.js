@@ -1,6 +1,8 @@
 // Names and addresses single servers, for what belongs to a server rather than to the data. A
 // server is {id, shard}; without shards, `shard` is undefined.
-import { Refusal, element, fetchJson, isProxied, reachableUrl } from './common.js';
+import {
+    Refusal, chosenServer, element, fetchJson, isProxied, most, proxyUrlOf, reachableUrl, total,
+} from './common.js';
 
 export const inShard = (shard) => (shard === undefined ? '' : ` in shard ${shard}`);
 
@@ -9,20 +11,27 @@ export function nameOf({ id, shard }) {
     return id === undefined ? `shard ${shard ?? 0}` : `node ${id}${inShard(shard)}`;
 }
 
+// Sums a value that all members of a shard have in common, though some may lag.
+export function totalOfShards(members, valueOf) {
+    return total([...Map.groupBy(members, ({ shard }) => shard).values()],
+        (ofShard) => most(ofShard, valueOf));
+}
+
 // Returns the URL of a server's console, or null if this browser cannot reach it. `http` is the URL
 // that the server reports.
-export function urlOf({ id, shard, http }) {
-    return isProxied() ? `${location.origin}/node/${shard ? `${shard}.` : ''}${id}/`
-        : reachableUrl(http)?.replace(/\/?$/, '/') ?? null;
+export function urlOf(server) {
+    return isProxied() ? proxyUrlOf(server)
+        : reachableUrl(server.http)?.replace(/\/?$/, '/') ?? null;
 }
 
 // Only `kvapp console` reaches all servers. The tunnels between servers lead only to leaders, and
 // the browser has no login at other servers.
-export const coversAll = () => isProxied() && !location.pathname.startsWith('/node/');
+export const coversAll = () => isProxied() && chosenServer() === null;
 
-// Returns the servers that `kvapp console` knows, with `is_up`.
-export async function listServers() {
-    const { servers } = await fetchJson('proxy');
+// Returns the servers that `kvapp console` knows, with `is_up`. Each shard that is up has one with
+// `is_default`.
+export async function listServers(options) {
+    const { servers } = await fetchJson('proxy', options);
     return [...new Map(servers.map((one) => [urlOf(one), one])).values()]
         .sort((one, other) => one.shard - other.shard || one.id - other.id);
 }
@@ -31,7 +40,8 @@ export async function listServers() {
 // `label` is its name if there are several.
 export async function loadServers() {
     if (!coversAll()) {
-        return [{ base: '', is_up: true, label: null }];
+        const chosen = chosenServer(); // What belongs to it must not come from a substitute.
+        return [{ base: chosen ? urlOf(chosen) : '', is_up: true, label: null }];
     }
     const all = await listServers();
     return all.map((one) =>

@@ -373,6 +373,11 @@ bool script_answer(struct lua_interpreter *interpreter, struct script_state *sta
     return done;
 }
 
+uint64_t script_duration_ms(const struct script_state *state)
+{
+    return (state->clock_us(state) - state->begun_us) / 1000;
+}
+
 void script_put_running(const struct script_state *state, const struct resp_writer *writer)
 {
     struct script_request request;
@@ -394,8 +399,7 @@ void script_put_running(const struct script_state *state, const struct resp_writ
     while (strings.left > 0) {
         resp_bulk(writer, reader_sized(&strings));
     }
-    resp_field_integer(writer, "duration_ms",
-                       (int64_t)(state->clock_us(state) - state->begun_us) / 1000);
+    resp_field_integer(writer, "duration_ms", (int64_t)script_duration_ms(state));
 }
 
 bool script_run(struct lua_interpreter *interpreter, struct script_state *state,

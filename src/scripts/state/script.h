@@ -22,6 +22,8 @@ bool script_translate(struct slice text, const struct slice *arguments, size_t c
 
 /* Appends what FUNCTION STATS tells about the function that runs on the state, or null. */
 void script_put_running(const struct script_state *state, const struct resp_writer *writer);
+/* Returns the time since the running script began. */
+uint64_t script_duration_ms(const struct script_state *state);
 
 /* Checks the size of a script and that it compiles, or appends an error. */
 bool script_check(struct lua_interpreter *interpreter, struct slice text,

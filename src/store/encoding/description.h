@@ -94,6 +94,14 @@ static inline bool machine_is_behind(struct slice description, const struct mach
            record->installed < record->version + description_authorities(description).version;
 }
 
+static inline const char *machine_state_name(struct slice description,
+                                             const struct machine_record *record)
+{
+    return !record->has_reported                    ? "not joined"
+           : machine_is_behind(description, record) ? "has old certificates"
+                                                    : "joined";
+}
+
 static inline struct slice machine_record_key(const struct machine_record *record)
 {
     return slice_of(record->keys.data, KEY_HASH_SIZE);

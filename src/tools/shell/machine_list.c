@@ -32,12 +32,9 @@ enum exit_status machines_run_list(struct cli *cli, const struct cli_call *)
     json_t *rows = json_array();
     struct machine_record record;
     for (struct reader items = reader_of(description); description_next_machine(&items, &record);) {
-        output_add(rows,
-                   json_pack("{s:o, s:o, s:s}", "name", output_json_text(record.name), "expires",
-                             describe_expiry(record.certificate), "state",
-                             !record.has_reported                      ? "not joined"
-                             : machine_is_behind(description, &record) ? "has old certificates"
-                                                                       : "joined"));
+        output_add(rows, json_pack("{s:o, s:o, s:s}", "name", output_json_text(record.name),
+                                   "expires", describe_expiry(record.certificate), "state",
+                                   machine_state_name(description, &record)));
     }
     if (cli->output.json) {
         output_json(&cli->output, json_pack("{s:b, s:O}", "ok", true, "machines", rows));
