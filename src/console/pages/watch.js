@@ -178,6 +178,8 @@ async function give(verb, server, other) {
     await run.order(now, verb, server, other);
     drawn = null;
     await load();
+    // The order takes effect in the next turn, and no earlier explanation may stop time before it.
+    moveTo(run.events.find((event) => event.kind === 'order' && event.at > now)?.at ?? now);
     play(true);
 }
 
