@@ -12,8 +12,8 @@ from browser import ENTER, ESCAPE, TAB, Browser
 from browsing import Viewer, add_sessions, raw, send
 from cluster import Environment, Server
 from console import EDITABLE
-from console_pages import (DOWN, FOCUS, MARKUP, PATIENCE_S, UP, answer_dialog,
-                           expect_no_markup, linked_keys, paste, press_with_shift, wait_for)
+from console_pages import (DOWN, FOCUS, MARKUP, PATIENCE_S, UP, answer_dialog, expect_no_markup,
+                           linked_keys, paste, press_with_shift, submit, wait_for)
 from tap import case, expect, expect_equal, run, wait_until
 from web_pages import log_in, opened, take_pictures
 
@@ -32,11 +32,6 @@ def command_line(env: Environment, server: Server, *login: str) -> Iterator[Brow
             log_in(browser, *login)
         browser.wait(IS_IDLE, seconds=PATIENCE_S)
         yield browser
-
-
-def submit(browser: Browser, text: str) -> None:
-    paste(browser, text)
-    browser.press(ENTER)
 
 
 def outcome(browser: Browser) -> str:

@@ -30,6 +30,13 @@ def paste(browser: Browser, text: str) -> None:
     browser.run("document.execCommand('insertText', false, arguments[0])", text)
 
 
+def submit(browser: Browser, line: str) -> None:
+    """Runs a command in the tab Commands."""
+    browser.wait("return document.activeElement.tagName === 'TEXTAREA'", seconds=PATIENCE_S)
+    paste(browser, line)
+    browser.press(ENTER)
+
+
 def tab_to(browser: Browser, label: str) -> None:
     """Presses Tab until the control whose label begins like this has the focus."""
     for _ in range(80):

@@ -13,6 +13,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import resp
 from cluster import Environment
 from console import EDITABLE, Console, console_with
+from console_pages import submit
 from editing import WAIT_S, Editor
 from machines import Machines
 from sharded_cluster import Shards
@@ -160,7 +161,8 @@ def the_banner_names_a_script_shards_that_are_down_and_a_stopped_console(env: En
             page.show()
             page.wait(".verdict.bad", "waiting for a script")
             page.browser.open(page.origin + "/")
-            expect_equal(shards.ask(1, "SCRIPT", "KILL"), b"OK")
+            with shards.connect_plainly(0) as other:
+                expect_equal(other.ask("SCRIPT", "KILL"), b"OK", "at any server")
         page.wait(".verdict.good", "OK")
 
         shards.servers[0].kill()
@@ -227,6 +229,10 @@ def a_page_of_a_chosen_server_fails_over(env: Environment) -> None:
         # What belongs to a server never comes from another one.
         page.browser.open(page.origin + "/activity.html#view=clients")
         page.wait("#view", "Node 2 is not available")
+        page.browser.open(page.origin + "/commands.html")
+        for line, reply in (f"GET {key}", "after"), ("INFO", "Node 2 is not available"):
+            submit(page.browser, line)
+            page.wait("#transcript", reply)
         shards.clusters[1].server(2).start()
         page.browser.open(page.origin + "/")
         page.wait("#source", "node 2 in shard 1")

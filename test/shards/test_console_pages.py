@@ -11,10 +11,9 @@ from typing import Any
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import resp
-from browser import ENTER
 from cluster import Environment
 from console import EDITABLE, console_with
-from console_pages import MARKUP, answer_dialog, expect_no_markup, paste
+from console_pages import MARKUP, answer_dialog, expect_no_markup, submit
 from editing import DIALOG, Editor
 from sharded_cluster import Shards
 from tap import case, expect, expect_equal, run, wait_until
@@ -54,12 +53,6 @@ def page_of_proxy(env: Environment, shards: Shards) -> Iterator[Editor]:
         page = Editor(browser, console.origin)
         page.wait("#source", "node")
         yield page
-
-
-def submit(page: Editor, line: str) -> None:
-    page.browser.wait("return document.activeElement.tagName === 'TEXTAREA'", seconds=WAIT_S)
-    paste(page.browser, line)
-    page.browser.press(ENTER)
 
 
 @case(timeout=600)
@@ -119,15 +112,15 @@ def commands_memory_and_search_cover_all_shards(env: Environment) -> None:
 
         browser.open(page.origin + "/commands.html")
         key = shards.key_of(1, "user:")
-        submit(page, f"GET {key}")
+        submit(browser, f"GET {key}")
         page.wait("#transcript", key.replace("user:", "value"))
-        submit(page, "FT.DROPINDEX books DD")
+        submit(browser, "FT.DROPINDEX books DD")
         page.wait(DIALOG, "every key that it has indexed, in all 2 shards")
         take_pictures(env, browser, "shards-confirmation")
         answer_dialog(browser, "books", "Run")
         wait_until(lambda: send(shards, ("DBSIZE",)) == [40], WAIT_S, "the documents are gone")
         page.wait("#transcript", "OK")
-        submit(page, "FLUSHALL")
+        submit(browser, "FLUSHALL")
         answer_dialog(browser, "databases 0 to 15, and all search indexes, in all 2 shards", "Run")
         wait_until(lambda: send(shards, ("DBSIZE",)) == [0], WAIT_S, "all keys are gone")
 

@@ -5,7 +5,9 @@ import { run, stream } from './commands_api.js';
 import { confirmDangerous } from './commands_confirm.js';
 import { drawReply, newBudget } from './commands_replies.js';
 import { drawCommand, drawCut, drawNotice } from './commands_views.js';
-import { Refusal, element, formatAmount, sentenceOf, show } from './common.js';
+import {
+    Refusal, chosenServer, element, formatAmount, proxyUrlOf, sentenceOf, show,
+} from './common.js';
 import { drawMonitorLine } from './monitor_lines.js';
 import { ReplyError, Scalar } from './resp.js';
 
@@ -15,6 +17,10 @@ const MESSAGES_MAX = 200;
 const MESSAGE_SIZE_MAX = 1024;
 const REDRAW_MS = 250;
 const MONITOR_MS = 60 * 1000;
+
+// These concern one server, so they must not fail over from a server that the user has chosen.
+const OF_SERVER = ('acl|log bgsave client config debug info kv.slowlog lastsave latency ' +
+    'memory|doctor memory|stats monitor role save shutdown slowlog').split(' ');
 
 const OWN_CONNECTION = 'each command here has its own connection';
 const DECLINED = new Map([
@@ -65,6 +71,12 @@ export class Session {
         return this.table.find(words)?.name ?? '';
     }
 
+    baseOf(commands) {
+        const isOfServer = commands.map((words) => this.nameOf(words))
+            .some((name) => OF_SERVER.includes(name) || OF_SERVER.includes(name.split('|')[0]));
+        return isOfServer && chosenServer() ? proxyUrlOf(chosenServer()) : '';
+    }
+
     // Shows the outcome in `place`. Returns whether the command has succeeded, and so whether the
     // commands after it may run.
     async execute(words, place, signal) {
@@ -113,7 +125,8 @@ export class Session {
             throw new Failure('plain', 'Not sent.');
         }
         const started = performance.now();
-        const replies = await run(db, commands, { signal }).catch((error) => {
+        const base = this.baseOf(commands);
+        const replies = await run(db, commands, { signal, base }).catch((error) => {
             throw failureOf(error, signal);
         });
         this.roundTripMs = performance.now() - started;
@@ -244,7 +257,7 @@ export class Session {
         const timer = setInterval(draw, REDRAW_MS);
         place.append(element('div', { 'aria-live': 'off' }, counter,
             element('div', { class: 'messages' }, list)));
-        await stream([words], take, any).catch((error) => {
+        await stream([words], take, any, this.baseOf([words])).catch((error) => {
             failure = error;
         });
         clearInterval(timer);
