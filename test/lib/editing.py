@@ -25,6 +25,20 @@ BUTTON_CENTER = """const [place, title, row] = arguments;
     found?.scrollIntoView({ block: 'center' });
     const box = found?.getBoundingClientRect();
     return box && [box.x + box.width / 2, box.y + box.height / 2].map(Math.round);"""
+# The page updates live, so something else may move under the mouse just before the click.
+IGNORE_MISS = """const [title, row] = arguments;
+    window.aim = new AbortController();
+    window.hasMissed = false;
+    addEventListener('click', (event) => {
+        const button = event.target.closest('button');
+        window.aim.abort();
+        window.hasMissed = !button?.innerText.startsWith(title)
+            || (row !== '' && !button.closest('tr, .path')?.innerText.includes(row));
+        if (window.hasMissed) {
+            event.preventDefault();
+            event.stopPropagation();
+        }
+    }, { capture: true, signal: window.aim.signal });"""
 FILL = """const input = [...document.querySelectorAll('dialog label')].findLast((label) =>
         label.firstChild.textContent.startsWith(arguments[0]))?.control;
     if (input) {
@@ -78,7 +92,10 @@ class Editor:
             center = self.browser.wait(BUTTON_CENTER, place, title, row, seconds=WAIT_S)
         except AssertionError:
             raise AssertionError(f"no button {title} in {self.browser.text('body')!r}") from None
+        self.browser.run(IGNORE_MISS, title, row)
         self.browser.click_at(*center)
+        if self.browser.run("window.aim?.abort(); return window.hasMissed"):
+            self.press(title, place, row)
 
     def buttons(self, place: str) -> list[str]:
         return self.browser.run("return [...document.querySelectorAll(`${arguments[0]} button`)]"
