@@ -358,7 +358,7 @@ def each_panel_appears_when_its_feature_is_in_use(env: Environment) -> None:
             browser.wait(HAS_TEXT, "#panel-slow", "SET")
             start_migration(redis)
             browser.wait(HAS_TEXT, ".verdict.good", "Redis keys are read-only")
-            redis.ask("KV.FOLLOW", "STOP")
+            expect_equal(redis.ask("KV.FOLLOW", "ABANDON"), 1, "the links that were removed")
             browser.wait(HAS_TEXT, ".verdict.good", "serves reads and writes")
 
             redis.ask("CONFIG", "SET", "maxmemory", "64mb")
@@ -439,10 +439,10 @@ def the_numbers_of_a_member_are_behind_a_click(env):
     with opened(env, "http://%s/" % server.http_address) as browser:
         browser.wait(HAS_TEXT, "#members", "up to date")
         expect("Committed" not in browser.text("#members"), "before", browser.text("#members"))
-        browser.click("#numbers-1 summary")
+        browser.click("#numbers-0-1 summary")
         for number in range(7):
             resp.ask(server.client_address, "SET", "key%d" % number, "x")
-        browser.wait(HAS_TEXT, "#numbers-1", "Keys\n7,")
+        browser.wait(HAS_TEXT, "#numbers-0-1", "Keys\n7,")
         expect(browser.run("return document.activeElement.matches('summary')"), "the focus stays")
 
 
