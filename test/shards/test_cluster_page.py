@@ -20,7 +20,7 @@ from sharded_cluster import Shards
 from tap import case, expect, expect_equal, run, wait_until
 from web_pages import click_link, opened, take_pictures
 
-SHARES = """return [...document.querySelectorAll('#shards .share')]
+SHARES = """return [...document.querySelectorAll('#shards .gauge')]
     .filter((bar) => bar.innerText.startsWith(arguments[0])).map((bar) => bar.control.value)"""
 WRITES = "#load > :nth-child(2)"
 RUNS = f"return document.querySelector('{WRITES} .curve').getAttribute('d').split('M').length - 1"

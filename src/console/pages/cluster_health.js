@@ -1,6 +1,6 @@
 // The verdict: what `kvapp client health` reports, and how many more failures the cluster survives.
 import { recentCount } from './cluster_samples.js';
-import { element, formatAge, formatAmount, formatPercent, total } from './common.js';
+import { drawMessage, element, formatAge, formatAmount, formatPercent, total } from './common.js';
 import { totalOfShards } from './servers.js';
 
 // A member with one of these problems does not help to commit a write.
@@ -162,7 +162,7 @@ function drawProblem({ member, shard, needsShard, problem, message }) {
         new RegExp(`node ${member}(?!\\d)`).test(message);
     return element('li', {}, element('strong', {}, problem), ': ',
         needsShard && !ABOUT_ALL.test(problem) ? `shard ${shard}: ` : '',
-        isNamed ? '' : `node ${member}: `, message);
+        isNamed ? '' : `node ${member}: `, drawMessage(message));
 }
 
 // `detail` is text or nodes.

@@ -91,7 +91,7 @@ export function drawMembers({ members, responses, covered }, problems) {
         const name = `Node ${member.id}${covered.length > 1 ? inShard(member.shard) : ''}`;
         const isSource = covered.length === 1 && member.id === responses[0].id;
         return element('li', { class: `card member ${colour} ${role === 'leader' ? role : ''}` },
-            element('header', {},
+            element('header', { class: covered.length > 1 && 'two-lines' },
                 element('h3', {}, (!isSource && linkTo(member, name)) || name),
                 element('span', { class: 'address quiet' }, member.address),
                 element('span', { class: 'pill' }, label)),

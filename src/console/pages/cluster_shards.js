@@ -15,7 +15,7 @@ const STATES = {
 };
 
 function drawBar(tag, title, percent, text) {
-    return element('label', { class: 'share number' }, title,
+    return element('label', { class: 'gauge number' }, title,
         element(tag, { max: 100, value: percent }), element('span', {}, text));
 }
 

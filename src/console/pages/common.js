@@ -46,6 +46,11 @@ export function show(node, ...children) {
     }
 }
 
+// Returns the nodes of a server's message, in which backticks mark code.
+export function drawMessage(text) {
+    return text.split('`').map((part, at) => (at % 2 === 1 ? element('code', {}, part) : part));
+}
+
 // 1234567 becomes 1,234,567 or what is usual in the reader's language.
 export function formatCount(number) {
     return number.toLocaleString(undefined, { maximumFractionDigits: 0 });

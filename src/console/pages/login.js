@@ -6,7 +6,7 @@
 // `kvapp console` logs in by itself, and admits the browser by the token in its link. The form then
 // only adds an etcd user.
 import {
-    Refusal, element, fetchJson, isProxied, sentenceOf, sessionId, setSessionId, show,
+    Refusal, drawMessage, element, fetchJson, isProxied, sentenceOf, sessionId, setSessionId, show,
 } from './common.js';
 import { urlOf } from './servers.js';
 
@@ -65,7 +65,7 @@ async function redeemToken() {
 
 // Replaces the page's content with a remedy that only the terminal offers.
 function showLockout(title, sentence) {
-    showNotice(sentence);
+    show(notice, drawMessage(sentence));
     form.replaceChildren(element('h2', {}, title), notice);
     form.hidden = false;
     document.body.classList.add('logging-in');
@@ -146,13 +146,8 @@ async function logOut() {
 
 // ---- the form ----
 
-function showNotice(sentence) {
-    show(notice, sentence.split('`').map((text, at) =>
-        (at % 2 === 1 ? element('code', {}, text) : text)));
-}
-
 function openForm(sentence) {
-    showNotice(sentence);
+    show(notice, drawMessage(sentence));
     if (form.hidden) {
         ticketField.hidden = !USES_TICKET || !sentence.includes('kv.ticket');
         form.hidden = false;
