@@ -88,7 +88,7 @@ static void put_quarantine(const struct front *front, struct buf *out)
 static void put_script(const struct front *front, struct buf *out)
 {
     const struct script_state *script = script_runner_paused(front->node);
-    if (script == NULL) {
+    if (script == NULL || script->running.size == 0) {
         json_put_null(out, "script");
         return;
     }
