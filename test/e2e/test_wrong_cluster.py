@@ -74,7 +74,8 @@ def scripts_do_no_harm_to_a_cluster_that_they_have_not_named(env: Environment) -
                    f"migrate {source} --replace"]
     changes = ["client put planet mars", "client del planet", "client expire planet 1s",
                "client config set maxmemory 1mb", "client acl setuser default on nopass",
-               "client member remove 1", f"import {export}", f"migrate {source}"]
+               "client member remove 1", "client member convert 1 witness",
+               "client snapshot compact", f"import {export}", f"migrate {source}"]
     for line in destructive:
         expect_refusal(admin, line)
     expect_refusal(admin, "client", "flushall\nput planet mars\n")

@@ -39,7 +39,8 @@ static const struct {
     {"client", "kill pause unblock", HARM_CHANGES},
     {"config ft.config", "set save", HARM_CHANGES},
     {"function script", "load flush kill", HARM_CHANGES},
-    {"member", "add promote remove replace move", HARM_CHANGES},
+    {"member", "add promote remove replace move convert", HARM_CHANGES},
+    {"snapshot", "compact", HARM_CHANGES},
     {"shard", "assemble move split cancel", HARM_CHANGES},
     {"upgrade", "finish", HARM_CHANGES},
 };
