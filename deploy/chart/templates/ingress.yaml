@@ -8,7 +8,7 @@
 {{- range include "kvapp.shards" . | fromJsonArray }}
 {{- $roots = append $roots (set (omit $ "Shard") "Shard" .) }}
 {{- end }}
-{{- /* A page shows one shard, so each has its own service and path. */}}
+{{- /* A server draws only its own shard's graphs, so each shard has a service and a path. */}}
 {{- range $roots -}}
 # The page is needed most when no server is ready. A load balancer for clients does not expose it.
 apiVersion: v1
