@@ -189,6 +189,9 @@ def the_banner_names_shards_without_a_quorum(env: Environment) -> None:
     with page_of(env, "--cluster", shards.text) as (page, _):
         shards.clusters[1].server(2).kill()
         page.wait(".verdict.bad", "Shard 1 serves neither reads nor writes")
+        click_link(page.browser, "#shards", "Shard 1")
+        page.wait("#shards", "Members and load of shard 1")
+        page.wait("#members", "not responding")
         shards.clusters[0].server(2).kill()
         page.wait(".verdict.bad", "All shards are down")
 

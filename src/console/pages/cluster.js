@@ -7,7 +7,9 @@ import { drawMachines } from './cluster_machines.js';
 import { drawMembers, linkTo } from './cluster_members.js';
 import { drawPanels } from './cluster_panels.js';
 import { TIMEOUT_MS, pollCluster, pollHistory } from './cluster_poll.js';
-import { addSample, pastElections, samplesOf, setHistory } from './cluster_samples.js';
+import {
+    addSample, forgetSamples, pastElections, samplesOf, setHistory,
+} from './cluster_samples.js';
 import { drawShards, drawSplits } from './cluster_shards.js';
 import { drawTotals } from './cluster_totals.js';
 import {
@@ -111,7 +113,8 @@ function explainSilence(refusal) {
     }
     if (isProxied()) {
         const all = last?.shards.length > 1 ? 'All shards' : 'All servers';
-        return refusal.status === 503 ? [`${all} are down or unreachable`, cause, 'bad']
+        return refusal.message.startsWith('no member')
+            ? [`${all} are down or unreachable`, cause, 'bad']
             : ['The server is not responding', cause];
     }
     if (last === null) {
@@ -148,7 +151,13 @@ function showRefusal(refusal) {
 // Reloads the history regularly, and after polling has paused.
 async function loadHistory(cluster) {
     const hasPaused = last !== null && Date.now() - last.time > TIMEOUT_MS;
-    if (hasPaused || Date.now() - historyTime > HISTORY_PERIOD_MS) {
+    // After the first split, the same servers belong to shard 0.
+    const isRenamed = last !== null &&
+        (last.covered[0] === undefined) !== (cluster.covered[0] === undefined);
+    if (isRenamed) {
+        forgetSamples();
+    }
+    if (hasPaused || isRenamed || Date.now() - historyTime > HISTORY_PERIOD_MS) {
         historyTime = Date.now();
         await pollHistory(cluster)
             .then((responses) => setHistory(responses, cluster.members, Date.now()), () => {});

@@ -8,7 +8,7 @@ const DISABLING = ['member_away', 'repairing', 'no_member', 'disk_full', 'starti
 // Evictions and misses; src/tools/shell/status/overview.c has the same rule.
 const THRASHING_MIN = 1000;
 const SCRIPT_MS_MIN = 1000; // A shorter script would be over before anybody could react.
-const ABOUT_ALL = /^(quarantine|shard_(unavailable|users|problem))$/;
+const ABOUT_ALL = /^(quarantine|shard_(unavailable|users_behind|problem))$/;
 const SIGNS = { good: '✓', warning: '!', bad: '✕', plain: '?' };
 
 export function leaderOf(members) {
@@ -34,12 +34,12 @@ export function thrashingOf(members) {
 const isOfOtherShard = ({ problem }) => problem === 'shard_problem';
 
 // Returns the members' problems without repetitions. They have the `shard` that reports them.
-export function problemsOf({ members, covered = [] }) {
+export function problemsOf({ members, responses = [], covered = [] }) {
     const found = new Map();
     const reported = members.flatMap(({ problems = [], shard }) =>
         problems.map((one) => ({ ...one, shard, needsShard: covered.length > 1 })));
-    // With all shards covered, each reports its own problems.
-    for (const problem of reported.filter((one) => !one.needsShard || !isOfOtherShard(one))) {
+    const hasAllShards = covered.length > 1 && responses.length === covered.length;
+    for (const problem of reported.filter((one) => !hasAllShards || !isOfOtherShard(one))) {
         // Only the leader knows that it refuses writes; others say that the memory is low.
         const kind = problem.problem.replace('memory_low', 'memory_full');
         // All members report a quarantined request, but only the one that crashed can name it.

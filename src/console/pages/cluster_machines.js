@@ -32,15 +32,18 @@ function drawServer(server) {
         element('span', { class: 'pill' }, server.label));
 }
 
-function drawMachine({ name, state }, servers) {
+// Only its own shard knows where a server is placed.
+function drawMachine({ name, state }, servers, knowsAllShards) {
     const isDown = servers.length > 0 && servers.every((one) => one.colour === 'bad');
     const isTroubled = state !== 'joined' ||
         servers.some((one) => ['bad', 'warning'].includes(one.colour));
-    const colour = (isDown && 'bad') || (isTroubled && 'warning') || 'good';
+    const colour = (isDown && 'bad') || (isTroubled && 'warning') ||
+        (servers.length > 0 ? 'good' : 'plain');
+    const absence = knowsAllShards ? 'It runs no server.' : 'It runs no server that responds.';
     return element('li', { class: `card member ${colour}` },
         element('header', {}, element('h3', {}, name),
             state === 'joined' ? null : element('span', { class: 'pill' }, state)),
-        servers.length === 0 ? element('p', { class: 'quiet' }, 'It runs no server.')
+        servers.length === 0 ? element('p', { class: 'quiet' }, absence)
             : element('ul', { class: 'links' }, servers.map(drawServer)));
 }
 
@@ -62,8 +65,8 @@ export function drawMachines(cluster, problems) {
     const servers = Map.groupBy(serversOf(cluster, problems), machineOf);
     return {
         content: [element('h2', {}, formatAmount(machines.length, 'machine')),
-            element('ul', { class: 'grid' },
-                machines.map((machine) => drawMachine(machine, servers.get(machine.name) ?? [])))],
+            element('ul', { class: 'grid' }, machines.map((machine) => drawMachine(machine,
+                servers.get(machine.name) ?? [], responses.length === covered.length)))],
         hasAllMembers: shards.length > 1 && members.every(machineOf),
     };
 }

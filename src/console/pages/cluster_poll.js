@@ -1,6 +1,6 @@
 // Asks for the status of the cluster. A server's response has only the members of its own shard, so
 // with `kvapp console` one server of each shard is asked.
-import { fetchJson } from './common.js';
+import { fetchJson, most } from './common.js';
 import { askEach, coversAll, listServers, urlOf } from './servers.js';
 
 export const TIMEOUT_MS = 4000;
@@ -32,6 +32,13 @@ function complete(response) {
     return lastResponses.get(shard);
 }
 
+// Each shard has its own position in all links, so the one in the worst condition is shown.
+function combineMigrations(all) {
+    const [worst] = all.toSorted((one, other) =>
+        other.broken_links - one.broken_links || other.lag - one.lag);
+    return worst && { ...worst, losses: most(all, ({ losses }) => losses) };
+}
+
 // Returns {responses, members, migration, shards, covered}. `shards` describes all shards, and
 // `covered` has the numbers of those whose members the page shows. Without shards, they are [] and
 // [undefined].
@@ -46,7 +53,7 @@ export async function pollCluster() {
     return {
         responses,
         members: responses.flatMap(({ members }) => members),
-        migration: migrations.find((one) => one.broken_links > 0) ?? migrations[0],
+        migration: combineMigrations(migrations),
         shards,
         covered: coversAll() && shards.length > 0 ? [...shards.keys()]
             : responses.map(({ shard }) => shard),

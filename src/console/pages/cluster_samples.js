@@ -134,6 +134,10 @@ export function addSample({ members, migration }, now) {
         .map((member) => [nameOf(member), member]));
 }
 
+export function forgetSamples() {
+    live = [];
+}
+
 // Returns the samples of these shards together, oldest first.
 export function samplesOf(shards) {
     // The first poll has no rates, and would only leave a gap after the history.

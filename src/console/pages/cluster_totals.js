@@ -2,6 +2,8 @@
 import { element, formatAge, formatBytes, formatCount, most, total } from './common.js';
 import { inShard, totalOfShards } from './servers.js';
 
+const SWEEPING = ', including moved keys that are not yet deleted';
+
 function drawTotal(title, value, note, colour = 'plain') {
     return element('div', { class: `card ${colour}` }, element('dt', {}, title),
         element('dd', { class: 'value number' }, value), element('dd', { class: 'note' }, note));
@@ -34,12 +36,13 @@ function drawArchive(archives, problems) {
 export function drawTotals({ responses, members, covered }, problems) {
     const sum = (name) => totalOfShards(members, (member) => member[name]);
     const archives = responses.map(({ archive }) => archive);
+    const isSweeping = members.some(({ split }) => split?.stage === 'sweeping');
     const scope = responses.length < covered.length
         ? ` in ${responses.length} of ${covered.length} shards`
         : covered.length === 1 && inShard(covered[0]);
     return [
         drawTotal(`Keys${scope || ''}`, formatCount(sum('keys') + sum('etcd_keys')),
-            `${formatBytes(sum('state_bytes'))} in memory`),
+            `${formatBytes(sum('state_bytes'))} in memory${isSweeping ? SWEEPING : ''}`),
         drawTotal('Clients', formatCount(total(members, (member) => member.clients)),
             'across all members'),
         drawTotal('Elections', formatCount(sum('leader_changes')), 'since the servers started'),

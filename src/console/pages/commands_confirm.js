@@ -29,10 +29,10 @@ const EFFECTS = new Map(Object.entries({
         describeDrop(index, /^dd$/i.test(option), everywhere),
 }));
 
-// `commands` are {words, db}. Returns whether the user agrees.
-export async function confirmDangerous(table, commands) {
+// `commands` are {words, db}, and will be sent to `base`. Returns whether the user agrees.
+export async function confirmDangerous(table, commands, base) {
     // Since the page was loaded, a proxy may have changed the server, or a split added a shard.
-    const { id, shard, shard_count: count } = await fetchJson('session',
+    const { id, shard, shard_count: count } = await fetchJson(`${base}session`,
         { signal: AbortSignal.timeout(SERVER_TIMEOUT_MS) }).catch(() => ({}));
     const everywhere = count > 1 ? `in all ${count} shards` : 'in the whole cluster';
     const server = id === undefined ? 'the server that receives it' : nameOf({ id, shard });

@@ -18,9 +18,10 @@ const MESSAGE_SIZE_MAX = 1024;
 const REDRAW_MS = 250;
 const MONITOR_MS = 60 * 1000;
 
-// These concern one server, so they must not fail over from a server that the user has chosen.
-const OF_SERVER = ('acl|log bgsave client config debug info kv.slowlog lastsave latency ' +
-    'memory|doctor memory|stats monitor role save shutdown slowlog').split(' ');
+// These concern one server or its shard, so they must not fail over from a chosen server.
+const OF_SERVER = ('acl|log bgrewriteaof bgsave client cluster config debug failover info ' +
+    'kv.shard kv.slotcheck kv.slowlog lastsave latency memory|doctor memory|malloc-stats ' +
+    'memory|purge memory|stats monitor role save shutdown slowlog').split(' ');
 
 const OWN_CONNECTION = 'each command here has its own connection';
 const DECLINED = new Map([
@@ -146,7 +147,8 @@ export class Session {
             selected = this.nameOf(words) === 'select' ? Number(words[1]) : selected;
             return this.table.needsConfirmation(words) ? { words, db: selected } : [];
         });
-        if (dangerous.length > 0 && !await confirmDangerous(this.table, dangerous)) {
+        if (dangerous.length > 0 &&
+            !await confirmDangerous(this.table, dangerous, this.baseOf(commands))) {
             throw new Failure('plain', this.transaction
                 ? 'Not sent. The transaction is still open.' : 'Not sent.');
         }

@@ -169,8 +169,9 @@ async function resolveUrl(name, signal) {
     }
     const { servers = [] } = await fetchJson('proxy', { signal }).catch(() => ({}));
     const inShard = servers.filter(({ shard = 0 }) => shard === chosen.shard);
+    const isStatus = ['cluster', 'history'].includes(name); // It needs no leader.
     const server = inShard.find(({ id, is_ready: isReady }) => id === chosen.id && isReady) ??
-        inShard.find((one) => one.is_default && one.is_ready);
+        inShard.find((one) => one.is_default && (one.is_ready || (isStatus && one.is_up)));
     return new URL(name, server ? proxyUrlOf(server) : location.origin);
 }
 

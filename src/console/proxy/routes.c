@@ -100,8 +100,9 @@ static void put_server(const struct routes *routes, size_t shard, const struct u
     }
     json_put_bool(out, "is_up", server != NULL && server->health > UPSTREAM_SILENT);
     json_put_bool(out, "is_ready", server != NULL && server->health == UPSTREAM_READY);
-    json_put_bool(out, "is_default",
-                  server != NULL && server == upstreams_choose(find_shard(routes, shard), 0));
+    const struct upstream *chosen =
+        server == NULL ? NULL : upstreams_choose(find_shard(routes, shard), 0);
+    json_put_bool(out, "is_default", chosen != NULL && chosen->id == server->id);
     buf_put_u8(out, '}');
 }
 
