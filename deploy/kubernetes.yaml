@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 1699f6f879e3184ed20c4e80be1e2b9e1ec7928d129545a1cfcf0e4d561433de
+# Checksum of the chart: 1d46ee7e38678ec571f4a331f24027cd490e20514667e3acf8f617a46838a1c8
 # To read the generated password: kubectl exec kvapp-0 -- kvapp config password
 ---
 # Source: kvapp/templates/servers.yaml
