@@ -13,7 +13,7 @@ from browsing import Viewer, add_sessions, raw, send
 from cluster import Environment, Server
 from console import EDITABLE
 from console_pages import (DOWN, FOCUS, MARKUP, PATIENCE_S, UP, answer_dialog, expect_no_markup,
-                           linked_keys, paste, press_with_shift, submit, wait_for)
+                           linked_keys, press_with_shift, submit, wait_for)
 from tap import case, expect, expect_equal, run, wait_until
 from web_pages import log_in, opened, take_pictures
 
