@@ -134,11 +134,11 @@ class Probe(threading.Thread):
 
 def measure_pause(env: Environment, key_count: int) -> float:
     """Returns the time between the parent's last write of a moved key, and the child's first."""
-    shards = Shards(env, 0, 3).start()
+    shards = Shards(env, 0, 3).start().open_direct_port()
     fill(shards, (f"key{index}" for index in range(key_count)), VALUE[:100])
     child = shards.new_servers(0)
     shards.begin_split(0, child)
-    probe = Probe(shards.await_leader(0).client_address)
+    probe = Probe(shards.await_leader(0).direct_address)
     probe.start()
     child.start(wait=False)
     probe.join(PATIENCE_S * 5)
@@ -172,7 +172,7 @@ def a_cluster_of_the_last_release_upgrades_and_splits(env: Environment) -> None:
     shards.start()
     keys = fill(shards, (f"key{index}" for index in range(3000)), VALUE)
     shards.succeed("snapshot", "compact")
-    load = Load(shards)
+    load = Load(shards, is_plain=True)  # The last release has no direct port.
     child = shards.new_servers(0)
     for server in shards.servers:
         load.advance()

@@ -148,13 +148,15 @@ class Writer(threading.Thread):
 
 
 class Load:
-    """One writer of each kind, and one that takes locks and records their fencing tokens."""
+    """One writer of each kind, and one that takes locks and records their fencing tokens. With
+    `is_plain`, they use the client ports instead of the direct ports."""
 
-    def __init__(self, shards: Shards, pause_s: float = 0.005) -> None:
+    def __init__(self, shards: Shards, pause_s: float = 0.005, is_plain: bool = False) -> None:
         self.shards, self.pause_s = shards, pause_s
-        if len(shards.clusters) == 1:
+        if len(shards.clusters) == 1 and not is_plain:
             shards.open_direct_port()
-        self.seeds = [server.direct_address for server in shards.servers if not server.is_witness]
+        self.seeds = [server.client_address if is_plain else server.direct_address
+                      for server in shards.servers if not server.is_witness]
         self.stopping = threading.Event()
         self.errors: list[str] = []
         self.latencies: list[float] = []
