@@ -103,12 +103,13 @@ bool migration_list_shards(struct migration *migration)
     return is_open;
 }
 
-/* A new connection reads the directory. */
-static bool reconnect(struct target *target)
+/* A server that lags behind the first split reports no shards. A read makes it catch up. */
+static bool read_current_directory(struct target *target)
 {
-    struct response reply;
     channel_close(&target->channel);
-    return target_call(target, WORDS("PING"), &reply) || migrate_fail_at(target);
+    return (target_call(target, WORDS("KV.FOLLOWING"), &(struct response){0}) &&
+            target_refresh_directory(target)) ||
+           migrate_fail_at(target);
 }
 
 /* Only the parent of a split is certain to know of it. */
@@ -119,7 +120,7 @@ static bool merge_directories(struct migration *migration, struct shard_director
             return false;
         }
         struct target *target = migration_target(migration, shard);
-        if (!reconnect(target)) {
+        if (!read_current_directory(target)) {
             return false;
         }
         if (!shard_directory_is_related(directory, target->directory)) {
@@ -135,7 +136,7 @@ static bool merge_directories(struct migration *migration, struct shard_director
 
 bool migration_find_shards(struct migration *migration)
 {
-    if (!reconnect(&migration->target)) {
+    if (!read_current_directory(&migration->target)) {
         return false;
     }
     struct shard_directory *directory = migration->target.directory;
@@ -168,11 +169,8 @@ bool migration_check_unsplit(struct migration *migration)
 {
     for (size_t shard = 0; shard < migration->layout.count; shard++) {
         struct target *target = migration_target(migration, shard);
-        channel_close(&target->channel);
-        /* A server that lags behind the first split reports no shards. A read makes it catch up. */
-        if (!target_call(target, WORDS("KV.FOLLOWING"), &(struct response){0}) ||
-            !target_refresh_directory(target)) {
-            return migrate_fail_at(target);
+        if (!read_current_directory(target)) {
+            return false;
         }
         if (layout_is_outdated(&migration->layout, target->directory)) {
             return migrate_fail("the cluster has just been split; run this command again");
