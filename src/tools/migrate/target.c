@@ -290,7 +290,9 @@ bool target_demand(struct target *target, const char *const *words, struct respo
 bool target_read_level(struct target *target, uint64_t *ret_level)
 {
     struct response info;
-    if (!target_demand(target, WORDS("INFO", "migration"), &info)) {
+    /* A server that has just restarted reports an old level until a read makes it catch up. */
+    if (!target_call(target, WORDS("KV.FOLLOWING"), &info) ||
+        !target_demand(target, WORDS("INFO", "migration"), &info)) {
         return false;
     }
     *ret_level = response_info_number(info.text, "migration_feature_level");
