@@ -103,13 +103,11 @@ bool migration_list_shards(struct migration *migration)
     return is_open;
 }
 
-/* A server that lags behind the first split reports no shards. A read makes it catch up. */
+/* A new connection reads the directory. */
 static bool read_current_directory(struct target *target)
 {
     channel_close(&target->channel);
-    return (target_call(target, WORDS("KV.FOLLOWING"), &(struct response){0}) &&
-            target_refresh_directory(target)) ||
-           migrate_fail_at(target);
+    return target_call(target, WORDS("PING"), &(struct response){0}) || migrate_fail_at(target);
 }
 
 /* Only the parent of a split is certain to know of it. */

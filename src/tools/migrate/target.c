@@ -99,13 +99,19 @@ bool target_is_wrong_shard(const struct target *target, const struct response *r
            target->directory->owners[slot] != target->shard;
 }
 
+/* Waiting does not help if the shards have not been assembled. */
+static bool fail_with(struct channel *channel, const struct response *error)
+{
+    channel->is_refused =
+        slice_contains(error->text, "shard assemble") || !error_is_transient(error);
+    return channel_fail(channel, "%.*s", SHOWN(error->text));
+}
+
 static bool take_report(struct channel *channel, struct response report, unsigned *ret_shard,
                         struct shard_directory **ret_directory)
 {
     if (report.type == '-') {
-        channel->is_refused =
-            slice_contains(report.text, "shard assemble") || !error_is_transient(&report);
-        return channel_fail(channel, "%.*s", SHOWN(report.text));
+        return fail_with(channel, &report);
     }
     *ret_shard = (unsigned)response_next(&report).number;
     for (int i = 0; i < 3; i++) {
@@ -168,6 +174,13 @@ static bool check_shard(struct target *target, struct response report)
 
 /* ---- connecting ---- */
 
+bool channel_catch_up(struct channel *channel)
+{
+    struct response reply;
+    return channel_call(channel, WORDS("KV.FOLLOWING"), &reply) &&
+           (!error_is_transient(&reply) || fail_with(channel, &reply));
+}
+
 static bool find_shard_leader(struct target *target, struct response report,
                               char ret_leader[ADDRESS_SIZE_MAX])
 {
@@ -217,7 +230,8 @@ static bool open_for_shard(struct target *target, const char *address)
     struct response reply = {0};
     return channel_open(&target->channel, address) &&
            (target->shard_count == 0 ? channel_call : channel_demand)(
-               &target->channel, WORDS("KV.SPANSLOTS"), &reply);
+               &target->channel, WORDS("KV.SPANSLOTS"), &reply) &&
+           channel_catch_up(&target->channel);
 }
 
 /* Any server works, but the leader saves a network hop. */
@@ -290,9 +304,7 @@ bool target_demand(struct target *target, const char *const *words, struct respo
 bool target_read_level(struct target *target, uint64_t *ret_level)
 {
     struct response info;
-    /* A server that has just restarted reports an old level until a read makes it catch up. */
-    if (!target_call(target, WORDS("KV.FOLLOWING"), &info) ||
-        !target_demand(target, WORDS("INFO", "migration"), &info)) {
+    if (!target_demand(target, WORDS("INFO", "migration"), &info)) {
         return false;
     }
     *ret_level = response_info_number(info.text, "migration_feature_level");

@@ -53,7 +53,11 @@ bool target_is_wrong_shard(const struct target *target, const struct response *r
 bool channel_read_directory(struct channel *channel, unsigned *ret_shard,
                             struct shard_directory **ret_directory);
 
-/* Connects to the next server that responds. Tries each server once. */
+/* Makes a kvapp server apply everything that is committed. INFO and KV.SHARDS are local, so a
+ * server that lags or has just restarted would report an old feature level, or no shards. */
+bool channel_catch_up(struct channel *channel);
+
+/* Connects to the next server that responds and catches up. Tries each server once. */
 bool target_connect(struct target *target);
 
 /* Reads `directory` again, over the open connection. */

@@ -46,7 +46,7 @@ struct inquiry {
 static bool read_history_id(struct channel *site, char ret_id[RUN_ID_SIZE])
 {
     struct response reply;
-    if (!channel_call(site, WORDS("INFO", "migration"), &reply)) {
+    if (!channel_catch_up(site) || !channel_call(site, WORDS("INFO", "migration"), &reply)) {
         return false;
     }
     if (response_info_number(reply.text, "migration_feature_level") < 12) {

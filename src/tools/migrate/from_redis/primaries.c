@@ -134,7 +134,7 @@ struct address_list source_list_servers(const struct shard_row *row)
 static bool check_level(struct channel *server)
 {
     struct response info;
-    if (!channel_call(server, WORDS("INFO", "migration"), &info)) {
+    if (!channel_catch_up(server) || !channel_call(server, WORDS("INFO", "migration"), &info)) {
         return false;
     }
     server->is_refused = response_info_number(info.text, "migration_feature_level") < SPLITS_LEVEL;
