@@ -363,7 +363,9 @@ def late_requests_of_a_follower_change_nothing(env: Environment) -> None:
         connection.ask("SET", "a", 1)
         expect_equal(follow("START", "one", "REDIS", "old", "EXISTING"), "NOLINK")
         old = follow("START", "one", "REDIS", "old")
-        epoch = follow("START", "one", "REDIS", "old", "EXISTING")
+        epoch = follow("START", "one", "REDIS", "old", "EXISTING", "AFTER", old)
+        expect_equal([follow("START", "one", "REDIS", "old", "AFTER", late) for late in (0, old)],
+                     ["FENCED", "FENCED"])
         expect_equal([follow("SWEEP", "one", epoch, all_slots, ""),
                       follow("AT", "one", epoch, "", "copy 0"),
                       follow("SWEEP", "one", old, all_slots, ""),

@@ -73,13 +73,20 @@ static bool start(struct store *store, struct reader *arguments)
     const struct slice keyspace = reader_sized(arguments);
     link.keyspace = slice_is_word(keyspace, "etcd") ? FOLLOWED_ETCD : FOLLOWED_REDIS;
     link_set_text(link.source, reader_sized(arguments));
-    const bool has_option = arguments->left > 0;
+    const size_t count = reader_count_sized(*arguments);
+    const bool has_option = count % 2 == 1;
     const struct slice option = has_option ? reader_sized(arguments) : slice_of(NULL, 0);
     const bool resets = slice_is_word(option, "reset");
     const bool must_exist = store->is_newest && slice_is_word(option, "existing");
     if (link.name[0] == '\0' || (has_option && !resets && !must_exist) ||
         (link.keyspace == FOLLOWED_REDIS && !slice_is_word(keyspace, "redis"))) {
         return fail_syntax(store);
+    }
+    int64_t seen_epoch = 0;
+    if (count >= 2 && !(slice_is_word(reader_sized(arguments), "after")
+                            ? parse_integer(store, reader_sized(arguments), &seen_epoch)
+                            : fail_syntax(store))) {
+        return false;
     }
     if (link.keyspace == FOLLOWED_ETCD && features_databases() == NULL) {
         return fail(store, "ERR this build has no etcd keyspace");
@@ -94,6 +101,9 @@ static bool start(struct store *store, struct reader *arguments)
     const bool exists = link_find(&store->map, link.name, &old);
     if (!exists && must_exist) {
         return fail(store, "NOLINK the cluster does not follow this source");
+    }
+    if (count >= 2 && (exists ? old.epoch : 0) != (uint64_t)seen_epoch) {
+        return fail(store, "FENCED another program has taken over this link");
     }
     if (exists && old.keyspace != link.keyspace) {
         return fail(store, "ERR this link belongs to the other keyspace");
@@ -381,7 +391,8 @@ static void execute_follow(struct store *store, struct reader *arguments, struct
         const bool is_followed = count == 4 ? advance(store, arguments) : fail_syntax(store);
         store->following.state = is_followed ? ENTRY_FOLLOWED : ENTRY_FENCED;
         store->map.keeps_expired = is_followed;
-    } else if (slice_is_word(action, "start") && (count == 3 || count == 4)) {
+    } else if (slice_is_word(action, "start") && count >= 3 &&
+               count <= (store->is_newest ? 6 : 4)) {
         (void)start(store, arguments);
     } else if (slice_is_word(action, "branch") && count == 4 && store->is_newest) {
         (void)branch(store, arguments);
@@ -475,7 +486,8 @@ static const struct command_row rows[] = {
      .complexity = "O(1) for AT and NOTE, otherwise O(N) for N links",
      .summary = "Starts, advances or stops following a source, for kvapp migrate",
      .syntax =
-         "{START {link {REDIS | ETCD} source [RESET | EXISTING]} | BRANCH {link epoch:integer name "
+         "{START {link {REDIS | ETCD} source [RESET | EXISTING] [AFTER epoch:integer]} | BRANCH "
+         "{link epoch:integer name "
          "position} | SWEEP {link epoch:integer slots cursor} | AT {link epoch:integer expected "
          "position} | NOTE {link epoch:integer phase lag:integer} | RECORD {link name value} "
          "| FINISH {link intent:integer [ALL]} | STOP [link] | ABANDON [link] | "

@@ -4,6 +4,7 @@
  *
  *     KV.FOLLOW START link keyspace source [RESET]    creates the link, or takes it over
  *     KV.FOLLOW START link keyspace source EXISTING   only takes it over
+ *     KV.FOLLOW START ... AFTER epoch                 only if that is its epoch; 0: it is missing
  *     KV.FOLLOW BRANCH link epoch name position       adds a link like this one, if it is missing
  *     KV.FOLLOW SWEEP link epoch slots cursor         deletes some keys of these slots, and returns
  *                                                     the next cursor, or null at the end
@@ -46,7 +47,7 @@
  * hold, because it refuses keepalives while it is fenced.
  *
  * Below feature level 12, STOP removes any link. There are no takeover records or holds, and no
- * EXISTING, BRANCH or SWEEP.
+ * EXISTING, AFTER, BRANCH or SWEEP.
  *
  * A followed write that fails means that the copy differs from the source. That breaks the link:
  * AT is refused until START ... RESET, which also clears the position.

@@ -291,12 +291,13 @@ bool target_call(struct target *target, const char *const *words, struct respons
 
 bool target_demand(struct target *target, const char *const *words, struct response *ret_reply)
 {
-    target->lacks_link = false;
+    target->lacks_link = target->is_fenced = false;
     if (!target_call(target, words, ret_reply)) {
         return false;
     }
     target->channel.is_refused = ret_reply->type == '-';
     target->lacks_link = response_is_error(ret_reply, "NOLINK");
+    target->is_fenced = response_is_error(ret_reply, "FENCED");
     return ret_reply->type != '-' ||
            channel_fail(&target->channel, "%s failed: %.*s", words[0], SHOWN(ret_reply->text));
 }
@@ -442,16 +443,39 @@ bool target_find(struct target *target, struct source_link *link)
     return true;
 }
 
+/* A START that has timed out can still be executed later. With AFTER, it then fails instead of
+ * taking the link away from its own retry. */
+static bool send_start(struct target *target, const struct source_link *link, enum link_start how,
+                       struct response *ret_reply)
+{
+    enum { AFTER_LEVEL = 12 };
+    struct source_link seen = *link;
+    uint64_t level = 0;
+    if (!target_read_level(target, &level) || !target_find(target, &seen)) {
+        return false;
+    }
+    const struct decimal epoch = decimal(seen.epoch);
+    const char *words[9] = {"KV.FOLLOW", "START", link->name,
+                            link->keyspace == FOLLOWED_ETCD ? "ETCD" : "REDIS", link->source};
+    size_t count = 5;
+    if (how != LINK_CONTINUES) {
+        words[count++] = how == LINK_RESETS ? "RESET" : "EXISTING";
+    }
+    if (level >= AFTER_LEVEL) {
+        words[count++] = "AFTER";
+        words[count] = epoch.text;
+    }
+    return target_demand(target, words, ret_reply);
+}
+
 bool target_start(struct target *target, struct source_link *link, enum link_start how)
 {
-    static const char *const options[] = {[LINK_RESETS] = "RESET", [LINK_EXISTS] = "EXISTING"};
     struct response reply;
-    if (!target_demand(target,
-                       WORDS("KV.FOLLOW", "START", link->name,
-                             link->keyspace == FOLLOWED_ETCD ? "ETCD" : "REDIS", link->source,
-                             options[how]),
-                       &reply)) {
-        return false;
+    while (!send_start(target, link, how, &reply)) {
+        if (!target->is_fenced) {
+            return false;
+        }
+        target->channel.is_refused = false;
     }
     const uint64_t epoch = (uint64_t)reply.number;
     if (!target_find(target, link)) {

@@ -23,6 +23,7 @@ struct target {
     size_t next;                 /* the server to try first */
     struct io_tls *tls;
     bool lacks_link; /* The last target_demand failed with NOLINK. */
+    bool is_fenced;  /* The same for FENCED. */
     const struct kvapp_client_options *options;
     unsigned shard;
     /* 0: The cluster has no shards, or --cluster lists only one and no server has replied yet. */
