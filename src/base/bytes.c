@@ -1,6 +1,7 @@
 #include "base/bytes.h"
 
 #include "base/amounts.h"
+#include "base/compare.h"
 #include "base/memory.h"
 
 #include <stdio.h>
@@ -12,17 +13,12 @@ enum { DOUBLED_SIZE_MAX = 2 * 1024 * 1024 };
 
 bool slice_equal(struct slice a, struct slice b)
 {
-    return a.size == b.size && (a.size == 0 || memcmp(a.data, b.data, a.size) == 0);
+    return a.size == b.size && compare_bytes(a.data, b.data, a.size) == 0;
 }
 
 int slice_compare(struct slice a, struct slice b)
 {
-    size_t common = a.size < b.size ? a.size : b.size;
-    int order = common == 0 ? 0 : memcmp(a.data, b.data, common);
-    if (order != 0) {
-        return order;
-    }
-    return (a.size > b.size) - (a.size < b.size);
+    return slice_compare_inline(a, b);
 }
 
 size_t common_prefix_size(struct slice a, struct slice b)

@@ -311,6 +311,9 @@ static inline __attribute__((always_inline)) uint64_t shortest_digits(uint64_t b
 uint64_t decimal_shortest(double number, int *ret_exponent)
 {
     uint64_t digits = shortest_digits(double_to_bits(number), ret_exponent);
+    for (; digits % 10000 == 0; digits /= 10000) {
+        *ret_exponent += 4;
+    }
     for (; digits % 10 == 0; digits /= 10) {
         ++*ret_exponent;
     }

@@ -178,6 +178,18 @@ void glob_free(struct glob *glob)
     }
 }
 
+/* Most patterns have one word of states, which can stay in a register. */
+static bool fits_short_pattern(struct glob *glob, struct slice text)
+{
+    const uint64_t stars = glob->stars[0];
+    const uint64_t final_star = stars & (uint64_t)1 << glob->end;
+    uint64_t states = 1;
+    for (size_t at = 0; at < text.size && states != 0 && (states & final_star) == 0; at++) {
+        states = (states & stars) | (states & *matching_row(glob, text.data[at])) << 1;
+    }
+    return has_state(&states, glob->end);
+}
+
 bool glob_fits(struct glob *glob, struct slice text)
 {
     const bool fits_all = glob->pattern.size == 1 && glob->pattern.data[0] == '*';
@@ -186,6 +198,9 @@ bool glob_fits(struct glob *glob, struct slice text)
     }
     if (text.size < glob->literal.size + glob->end || !slice_has_prefix(text, glob->literal)) {
         return false;
+    }
+    if (glob->words == 1) {
+        return fits_short_pattern(glob, slice_after(text, glob->literal.size));
     }
     memset(glob->states, 0, glob->words * sizeof(uint64_t));
     set_state(glob->states, 0);

@@ -252,14 +252,41 @@ static locale_t plain_locale(void)
     return plain;
 }
 
+/* Converts the usual scores, such as "-12.5" or a timestamp, much faster than strtod, and with the
+ * same result: either there is no fraction, or both operands of the division are exact. */
+static bool convert_short_decimal(struct slice text, double *ret_value)
+{
+    const bool is_negative = text.size > 0 && text.data[0] == '-';
+    uint64_t digits = 0;
+    uint64_t divisor = 0; /* 0: There was no decimal point yet. */
+    text = slice_after(text, is_negative);
+    if (text.size == 0 || text.size > DIGITS_MAX) {
+        return false;
+    }
+    for (size_t i = 0; i < text.size; i++) {
+        const unsigned digit = (unsigned)text.data[i] - '0';
+        if (digit <= 9) {
+            digits = digits * 10 + digit;
+            divisor *= 10;
+        } else if (text.data[i] == '.' && divisor == 0 && i > 0) {
+            divisor = 1;
+        } else {
+            return false;
+        }
+    }
+    if (divisor > 0 && digits >> DBL_MANT_DIG != 0) {
+        return false;
+    }
+    const double value = divisor > 0 ? (double)digits / (double)divisor : (double)digits;
+    *ret_value = is_negative ? -value : value;
+    return true;
+}
+
 /* Converts a text that strtod accepts as a whole. */
 static bool convert_double(struct slice text, double *ret_value, bool *ret_in_range)
 {
     char copy[FLOAT_SIZE_MAX];
-    uint64_t integer;
-    if (text.size <= DIGITS_MAX && number_parse_digits(text, &integer)) {
-        /* Most scores are integers, such as timestamps. The conversion rounds as strtod does. */
-        *ret_value = (double)integer;
+    if (convert_short_decimal(text, ret_value)) {
         *ret_in_range = true;
         return true;
     }
@@ -300,6 +327,9 @@ bool number_parse_double_loosely(struct slice text, double *ret_value)
 
 bool number_parse_weight(const char *text, double *ret_value)
 {
+    if (convert_short_decimal(slice_of_string(text), ret_value)) {
+        return true;
+    }
     char *end;
     locale_t plain = plain_locale();
     errno = 0;

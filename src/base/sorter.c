@@ -2,7 +2,8 @@
  * Each block is sorted when it is full. For reading, the non-empty blocks form a heap, ordered by
  * their next entries. A block is freed once it has been read completely.
  *
- * If only the first N entries are wanted, the rest are dropped whenever the sorter holds 2N.
+ * If only the first N entries are wanted, the rest are dropped whenever the sorter holds 2N. From
+ * then on, one comparison with the last of the N rejects most new entries.
  */
 #include "base/sorter.h"
 
@@ -86,16 +87,23 @@ static void drop_others(struct sorter *sorter)
     struct sorter all = *sorter;
     sorter_init(sorter, all.entry_size, all.compare, all.context, all.wanted);
     sorter_begin(&all);
+    sorter->bound = all.bound != NULL ? all.bound : memory_grow(NULL, all.entry_size);
+    all.bound = NULL;
     for (const void *entry; (entry = sorter_next(&all)) != NULL;) {
         append(sorter, entry);
+        memcpy(sorter->bound, entry, all.entry_size);
     }
     sorter_done(&all);
 }
 
 void sorter_add(struct sorter *sorter, const void *entry)
 {
-    const size_t spare = BLOCK_SIZE / sorter->entry_size;
-    if (sorter->count >= spare && sorter->count / 2 >= sorter->wanted) {
+    if (sorter->wanted == 0 ||
+        (sorter->bound != NULL && sorter->compare(entry, sorter->bound, sorter->context) > 0)) {
+        pause_point(PAUSE_COMPARE);
+        return;
+    }
+    if (sorter->count >= FIRST_COUNT && sorter->count / 2 >= sorter->wanted) {
         drop_others(sorter);
     }
     append(sorter, entry);
@@ -176,5 +184,6 @@ void sorter_done(struct sorter *sorter)
         free(sorter->blocks[i].entries);
     }
     free(sorter->blocks);
+    free(sorter->bound);
     *sorter = (struct sorter){0};
 }

@@ -25,13 +25,14 @@ struct sorter {
     void *context; /* for `compare` */
     size_t wanted; /* The caller reads only the first `wanted` entries. */
     size_t count;  /* of entries that are kept */
+    void *bound;   /* an entry after which none is wanted; or NULL */
     struct sorter_block *blocks;
     size_t block_count;
     size_t block_capacity;
     bool has_returned; /* The next entry of the first block was returned already. */
 };
 
-/* The sorter keeps up to about 2 * `wanted` entries, or one block of entries if that is more. */
+/* The sorter keeps up to about 2 * `wanted` entries. */
 void sorter_init(struct sorter *sorter, size_t entry_size, sorter_compare_function *compare,
                  void *context, size_t wanted);
 

@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "base/prng.h"
 #include "base/secret.h"
+#include "base/sorter.h"
 #include "kvapp/err.h"
 
 #include <setjmp.h>
@@ -274,6 +275,48 @@ static void a_process_without_memory_prints_a_message_and_aborts(void **state)
     (void)close(ends[1]);
 }
 
+static void the_first_different_byte_decides_at_every_size(void **)
+{
+    for (size_t size = 1; size <= 40; size++) {
+        for (size_t at = 0; at < size; at++) {
+            uint8_t low[40] = {0};
+            uint8_t high[40] = {0};
+            high[at] = 0x80;
+            memset(low + at + 1, 0xff, size - at - 1);
+            assert_true(slice_compare(slice_of(low, size), slice_of(high, size)) < 0);
+            assert_true(slice_compare(slice_of(high, size), slice_of(low, size)) > 0);
+            assert_false(slice_equal(slice_of(low, size), slice_of(high, size)));
+            assert_true(slice_equal(slice_of(low, at), slice_of(high, at)));
+        }
+    }
+}
+
+static int compare_numbers(const void *a, const void *b, void *)
+{
+    return *(const uint64_t *)a < *(const uint64_t *)b ? -1 : 1;
+}
+
+static void a_sorter_returns_the_first_entries_that_are_wanted(void **)
+{
+    enum { COUNT = 30011 }; /* a prime, so each stride visits all numbers */
+    static const uint64_t strides[] = {1, 7919, COUNT - 1};
+    for (size_t wanted = 0; wanted < 4 * COUNT; wanted = 3 * wanted + 1) {
+        for (size_t kind = 0; kind < 3; kind++) {
+            struct sorter sorter;
+            sorter_init(&sorter, sizeof(uint64_t), compare_numbers, NULL, wanted);
+            for (uint64_t i = 0; i < COUNT; i++) {
+                sorter_add(&sorter, &(uint64_t){i * strides[kind] % COUNT});
+            }
+            sorter_begin(&sorter);
+            for (uint64_t i = 0; i < wanted && i < COUNT; i++) {
+                assert_int_equal(*(const uint64_t *)sorter_next(&sorter), i);
+            }
+            assert_null(sorter_next(&sorter));
+            sorter_done(&sorter);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -291,6 +334,8 @@ int main(void)
         cmocka_unit_test(no_message_shows_a_key),
         cmocka_unit_test(every_error_has_name_kind_and_sentence),
         cmocka_unit_test(a_process_without_memory_prints_a_message_and_aborts),
+        cmocka_unit_test(the_first_different_byte_decides_at_every_size),
+        cmocka_unit_test(a_sorter_returns_the_first_entries_that_are_wanted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,11 +3,13 @@
  * other numbers.
  */
 #include "base/number.h"
+#include "base/prng.h"
 
 #include <math.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include <cmocka.h>
 
@@ -279,6 +281,31 @@ static void fixed_point_text_is_rounded_as_by_printf(void **state)
     check_fixed(1e300, 4);
 }
 
+static void short_decimals_are_parsed_as_by_strtod(void **)
+{
+    struct prng prng;
+    prng_init(&prng, 1);
+    for (int i = 0; i < 100000; i++) {
+        char text[32] = {0};
+        const size_t sign = prng_between(&prng, 0, 1);
+        const size_t size = sign + prng_between(&prng, 2, 22);
+        for (size_t at = 0; at < size; at++) {
+            text[at] = at < sign ? '-' : (char)prng_between(&prng, '0', i % 7 == 0 ? '0' : '9');
+        }
+        text[prng_between(&prng, sign, size + 1)] = '.';
+        const double wanted = strtod(text, NULL);
+        double value;
+        assert_true(number_parse_double(slice_of_string(text), &value));
+        assert_memory_equal(&value, &wanted, sizeof value);
+        assert_true(number_parse_weight(text, &value));
+        assert_memory_equal(&value, &wanted, sizeof value);
+    }
+    for (const char *const *text = (const char *const[]){"-", ".", "-.", "1.2.3", "--1", NULL};
+         *text != NULL; text++) {
+        assert_false(number_parse_double(slice_of_string(*text), &(double){0}));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -291,6 +318,7 @@ int main(void)
         cmocka_unit_test(only_the_loose_parser_takes_blanks_and_what_is_out_of_range),
         cmocka_unit_test(fixed_point_text_is_rounded_as_by_printf),
         cmocka_unit_test(a_weight_has_all_digits_of_a_double),
+        cmocka_unit_test(short_decimals_are_parsed_as_by_strtod),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,41 +2,10 @@
 #ifndef STORE_TREE_ELEMENTS_SEARCH_H
 #define STORE_TREE_ELEMENTS_SEARCH_H
 
+#include "base/compare.h"
 #include "store/tree/elements_node.h"
 
 STATIC_CHECK(INNER_SLOTS <= 64, "find_head takes at most six steps");
-
-/* As memcmp, but short keys take a few comparisons of words instead of a call. */
-static inline int compare_bytes(const uint8_t *one, const uint8_t *other, size_t size)
-{
-    uint64_t a = 0;
-    uint64_t b = 0;
-    if (size >= 8 && size <= 16) {
-        const size_t at = get_u64(one) == get_u64(other) ? size - 8 : 0;
-        a = get_u64(one + at);
-        b = get_u64(other + at);
-    } else if (size > 16 && size <= 32) {
-        const size_t at = get_u64(one) != get_u64(other)                           ? 0
-                          : get_u64(one + 8) != get_u64(other + 8)                 ? 8
-                          : get_u64(one + size - 16) != get_u64(other + size - 16) ? size - 16
-                                                                                   : size - 8;
-        a = get_u64(one + at);
-        b = get_u64(other + at);
-    } else if (size >= 4 && size < 8) {
-        a = get_u32(one) | (uint64_t)get_u32(one + size - 4) << 32;
-        b = get_u32(other) | (uint64_t)get_u32(other + size - 4) << 32;
-    } else if (size > 0) {
-        return memcmp(one, other, size);
-    }
-    return a == b ? 0 : __builtin_bswap64(a) < __builtin_bswap64(b) ? -1 : 1;
-}
-
-/* As slice_compare. */
-static inline int compare_keys(struct slice a, struct slice b)
-{
-    const int order = compare_bytes(a.data, b.data, a.size < b.size ? a.size : b.size);
-    return order != 0 ? order : (a.size > b.size) - (a.size < b.size);
-}
 
 /* Returns the first key below a node. */
 static inline struct slice first_key(const struct elements_node *node)
