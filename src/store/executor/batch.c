@@ -32,6 +32,7 @@
 #include "store/encoding/command_iterator.h"
 #include "store/executor/continuation.h"
 #include "store/executor/fork_notes.h"
+#include "store/executor/prefetch.h"
 #include "store/feature.h"
 #include "store/large_values/uploads.h"
 #include "store/records/follow.h"
@@ -277,11 +278,18 @@ static struct reply execute_all(struct run *run)
     const bool discards = run->mode == REPLIES_DISCARDED;
     struct buf *replies = has_replies(run->batch) && !discards ? &store->replies : NULL;
     struct command command;
+    const bool prefetches =
+        command_iterator_rest(&run->commands).size > PREFETCH_SHORT_BATCH_SIZE &&
+        prefetch_is_useful(&store->map);
+    size_t prefetched = 0;
     for (struct slice from = command_iterator_rest(&run->commands);
          command_next(&run->commands, &command); from = command_iterator_rest(&run->commands)) {
         const struct slice bytes =
             slice_of(from.data, from.size - command_iterator_rest(&run->commands).size);
         struct reply one = {0};
+        if (prefetches && prefetched-- == 0) {
+            prefetched = prefetch_batch(&store->map, from) - 1;
+        }
         execute(run, &command, bytes, &one);
         if (store->has_met_limit && !run->may_end_early && !run->is_alone) {
             return (struct reply){.status = KV_ERR_VALUE_TOO_LARGE};

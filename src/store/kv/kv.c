@@ -23,6 +23,7 @@
 #include "store/commands/operations.h"
 #include "store/encoding/command_iterator.h"
 #include "store/executor/fork_notes.h"
+#include "store/executor/prefetch.h"
 #include "store/feature.h"
 #include "store/kv/state.h"
 #include "store/records/follow.h"
@@ -267,69 +268,9 @@ void kv_apply(struct kv *kv, uint64_t index, uint64_t time_ms, struct slice comm
     *ret_reply = reply;
 }
 
-/* ---- prefetching ---- */
-
-/* What the next commands will look up in the first database. */
-struct prefetch {
-    const struct items *items;
-    size_t count;                    /* of commands with a key */
-    struct slice keys[PREFETCH_MAX]; /* without one that is equal to the key before it */
-    size_t key_count;
-    struct slice elements[PREFETCH_MAX]; /* in the collection of the last key */
-    size_t element_count;
-};
-
-/* One lookup of the collection is worthwhile for several elements. */
-static void prefetch_elements(struct prefetch *prefetch)
-{
-    if (prefetch->element_count > 1) {
-        collection_prefetch(prefetch->items, prefetch->keys[prefetch->key_count - 1],
-                            prefetch->elements, prefetch->element_count);
-    }
-    prefetch->element_count = 0;
-}
-
-/* Adds the key of an encoded command, which is not a batch. */
-static void prefetch_add(struct prefetch *prefetch, struct slice bytes)
-{
-    if (bytes.size <= DATABASE_OFFSET || bytes.data[DATABASE_OFFSET] != 0) {
-        return;
-    }
-    struct slice element;
-    const struct slice key = command_key(bytes, &element);
-    if (key.size == 0) {
-        return;
-    }
-    if (element.size == 0 || prefetch->key_count == 0 ||
-        !slice_equal(key, prefetch->keys[prefetch->key_count - 1])) {
-        prefetch_elements(prefetch);
-        prefetch->keys[prefetch->key_count++] = key;
-    }
-    prefetch->elements[prefetch->element_count++] = element;
-    prefetch->count++;
-}
-
 size_t kv_prefetch(const struct kv *kv, const struct slice commands[], size_t count)
 {
-    struct prefetch prefetch;
-    prefetch.items = &kv->store.map.databases[0].items;
-    prefetch.count = 0;
-    prefetch.key_count = 0;
-    prefetch.element_count = 0;
-    size_t looked_at = 0;
-    for (; looked_at < count && prefetch.count < PREFETCH_MAX; looked_at++) {
-        struct command_iterator entry = command_iterator_of_encoded(commands[looked_at]);
-        struct slice one;
-        while (prefetch.count < PREFETCH_MAX && command_next_encoded(&entry, &one)) {
-            prefetch_add(&prefetch, one);
-        }
-    }
-    prefetch_elements(&prefetch);
-    for (size_t i = 0; kv->store.map.notes_usage && i < prefetch.key_count; i++) {
-        usage_prefetch(kv->store.map.usage, 0, prefetch.keys[i]);
-    }
-    elements_prefetch(&prefetch.items->elements, prefetch.keys, prefetch.key_count);
-    return looked_at;
+    return prefetch_entries(&kv->store.map, commands, count);
 }
 
 /* ---- queries ---- */

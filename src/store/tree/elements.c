@@ -1,20 +1,12 @@
-/*
- * Reads the tree of elements, and frees it. elements_node.h describes its nodes, elements_write.c
- * changes it.
- */
+/* Reads the tree of elements. elements_node.h describes its nodes, elements_write.c changes it. */
 #include "store/tree/elements.h"
 
 #include "base/assert.h"
-#include "base/memory.h"
 #include "base/pause.h"
+#include "base/prefetch.h"
 #include "store/tree/elements_search.h"
-#include "store/tree/item_record.h"
-#include "store/tree/large_element.h"
 
-#include <stdlib.h>
-
-/* Bytes. On a processor with another size, only prefetching gets less exact. */
-enum { CACHE_LINE = 64 };
+enum { PREFETCHED_LEAF_SIZE = RUN_SIZE_MAX / 5 * 4 }; /* a bit more than the average */
 
 struct slice elements_leaf_bytes(const struct elements *elements,
                                  const struct elements_place *place)
@@ -51,6 +43,50 @@ static void enter_leaf(struct elements_place *place, unsigned depth, struct elem
     place->offset = 0;
 }
 
+/* Loads the heads or the counts of an inner node. */
+static inline void prefetch_node(const void *from)
+{
+#pragma GCC unroll 16
+    for (size_t at = 0; at < offsetof(struct elements_inner, counts); at += CACHE_LINE) {
+        PREFETCH((const char *)from + at);
+    }
+}
+
+/* The size of the leaf is not known yet. */
+static inline void prefetch_leaf(const struct elements_node *node)
+{
+#pragma GCC unroll 16
+    for (size_t at = 0; at < PREFETCHED_LEAF_SIZE; at += CACHE_LINE) {
+        PREFETCH((const char *)node + at);
+    }
+}
+
+static inline void move_to_waypoint(const struct elements_leaf *leaf, size_t number,
+                                    struct elements_place *place)
+{
+    place->offset = leaf->waypoint_offsets[number];
+    place->index = leaf->waypoint_indexes[number];
+}
+
+/* Moves the place to the last waypoint whose key is not greater. */
+static inline void search_waypoints(const struct elements_leaf *leaf, struct slice key,
+                                    struct elements_place *place)
+{
+    size_t passed = 0;
+#pragma GCC unroll 3
+    for (size_t step = (WAYPOINTS + 1) / 2; step > 0; step /= 2) {
+        const size_t offset = leaf->waypoint_offsets[passed + step - 1];
+        struct slice found;
+        if (offset < leaf->size) {
+            (void)element_read_part(leaf->bytes + offset, &found);
+            passed += slice_compare_inline(found, key) <= 0 ? step : 0;
+        }
+    }
+    if (passed > 0) {
+        move_to_waypoint(leaf, passed - 1, place);
+    }
+}
+
 bool elements_find(const struct elements *elements, struct slice key,
                    struct elements_place *ret_place)
 {
@@ -61,18 +97,25 @@ bool elements_find(const struct elements *elements, struct slice key,
         ret_place->nodes[depth] = node;
         const size_t slot = inner_search(inner_of(node), key);
         ret_place->slots[depth] = (uint16_t)slot;
+        const bool is_above_leaves = node->level == 1;
         node = inner_of(node)->children[slot];
+        if (is_above_leaves && elements_exceed_cache(elements)) {
+            prefetch_leaf(node);
+        }
     }
     enter_leaf(ret_place, depth, node);
+    if (node != NULL && leaf_has_waypoints(leaf_of(node))) {
+        search_waypoints(leaf_of(node), key, ret_place);
+    }
     const struct slice bytes = elements_leaf_bytes(elements, ret_place);
-    const uint8_t *at = bytes.data;
+    const uint8_t *at = bytes.data + ret_place->offset;
     const bool has_values = elements->has_values;
-    uint16_t index = 0;
+    uint16_t index = ret_place->index;
     int order = -1;
     for (; at < slice_end(bytes); index++) {
         struct element element;
         const uint8_t *next = element_read(at, has_values, &element);
-        order = compare_keys(element.key, key);
+        order = slice_compare_inline(element.key, key);
         if (order >= 0) {
             break;
         }
@@ -83,15 +126,6 @@ bool elements_find(const struct elements *elements, struct slice key,
     return order == 0;
 }
 
-/* Loads the heads or the counts of an inner node, or the first half of a leaf. */
-static void prefetch_node(const void *from)
-{
-#pragma GCC unroll 16
-    for (size_t at = 0; at < offsetof(struct elements_inner, counts); at += CACHE_LINE) {
-        __builtin_prefetch((const char *)from + at);
-    }
-}
-
 void elements_prefetch(const struct elements *elements, const struct slice keys[], size_t count)
 {
     CHECK(count <= PREFETCH_MAX);
@@ -100,15 +134,20 @@ void elements_prefetch(const struct elements *elements, const struct slice keys[
     for (size_t i = 0; i < count; i++) {
         nodes[i] = elements->root;
     }
-    for (unsigned level = elements->root == NULL ? 0 : elements->root->level; level > 0; level--) {
+    for (unsigned level = elements_exceed_cache(elements) ? elements->root->level : 0; level > 0;
+         level--) {
         for (size_t i = 0; i < count; i++) {
             const struct elements_inner *inner = inner_of(nodes[i]);
             children[i] = &inner->children[inner_guess(inner, keys[i])];
-            __builtin_prefetch(children[i]);
+            PREFETCH(children[i]);
         }
         for (size_t i = 0; i < count; i++) {
             nodes[i] = *children[i];
-            prefetch_node(nodes[i]);
+            if (level > 1) {
+                prefetch_node(nodes[i]);
+            } else {
+                prefetch_leaf(nodes[i]);
+            }
         }
     }
 }
@@ -153,7 +192,17 @@ void elements_seek(const struct elements *elements, uint64_t rank, struct elemen
     }
     enter_leaf(ret_place, depth, node);
     const struct slice bytes = elements_leaf_bytes(elements, ret_place);
-    const uint8_t *at = element_skip(bytes.data, rank, elements->has_values);
+    if (node != NULL && rank == node->count) {
+        ret_place->index = node->count;
+        ret_place->offset = (uint32_t)bytes.size;
+        return;
+    }
+    const size_t waypoints = node != NULL && leaf_has_waypoints(leaf_of(node)) ? WAYPOINTS : 0;
+    for (size_t i = 0; i < waypoints && leaf_of(node)->waypoint_indexes[i] <= rank; i++) {
+        move_to_waypoint(leaf_of(node), i, ret_place);
+    }
+    const uint8_t *at =
+        element_skip(bytes.data + ret_place->offset, rank - ret_place->index, elements->has_values);
     CHECK(at <= slice_end(bytes));
     ret_place->index = (uint16_t)rank;
     ret_place->offset = (uint32_t)(at - bytes.data);
@@ -180,12 +229,16 @@ void elements_prefetch_ranks(const struct elements *elements, const uint64_t ran
             paths[i].node = &inner->children[slot];
             paths[i].count = inner->counts[slot];
             paths[i].rank -= first;
-            __builtin_prefetch(paths[i].node);
+            PREFETCH(paths[i].node);
         }
         for (size_t i = 0; i < count; i++) {
             const struct elements_node *node = *paths[i].node;
-            __builtin_prefetch(node);
-            prefetch_node(level > 1 ? (const void *)inner_of(node)->counts : node);
+            if (level > 1) {
+                PREFETCH(node);
+                prefetch_node(inner_of(node)->counts);
+            } else {
+                prefetch_leaf(node);
+            }
         }
     }
 }
@@ -280,6 +333,22 @@ bool elements_next(const struct elements *elements, struct elements_place *place
         place->index++;
     }
     return end != NULL;
+}
+
+bool elements_reach(const struct elements *elements, struct elements_place *place, struct slice key,
+                    struct element *ret_element)
+{
+    enum { STEPS_BEFORE_SEARCH = 16 };
+    for (unsigned steps = 0; steps < STEPS_BEFORE_SEARCH; steps++) {
+        const uint8_t *end = read_at(elements, place, ret_element);
+        if (end == NULL || slice_compare_inline(ret_element->key, key) >= 0) {
+            return end != NULL;
+        }
+        place->offset = (uint32_t)(end - elements_leaf_bytes(elements, place).data);
+        place->index++;
+    }
+    (void)elements_find(elements, key, place);
+    return elements_at(elements, place, ret_element);
 }
 
 bool elements_get(const struct elements *elements, struct slice key, struct slice *ret_value)
@@ -474,101 +543,4 @@ bool run_next(struct reader *run, bool has_values, struct element *ret_element)
 void run_append(struct buf *run, const struct element *element, bool has_values)
 {
     (void)element_write(buf_extend(run, element_size(element, has_values)), element, has_values);
-}
-
-/* ---- sharing and freeing ---- */
-
-void elements_share(struct elements_node *root)
-{
-    if (root != NULL) {
-        root->references++;
-    }
-}
-
-/* Makes room for another node. While this waits for memory, others may free the garbage. */
-static void garbage_grow(struct elements_garbage *garbage)
-{
-    const size_t capacity = garbage->capacity == 0 ? INNER_SLOTS : 2 * garbage->capacity;
-    struct elements_node **nodes = memory_grow(NULL, capacity * sizeof nodes[0]);
-    if (capacity <= garbage->capacity) {
-        free(nodes);
-        return;
-    }
-    if (garbage->count > 0) {
-        memcpy(nodes, garbage->nodes, garbage->count * sizeof nodes[0]);
-    }
-    free(garbage->nodes);
-    garbage->nodes = nodes;
-    garbage->capacity = capacity;
-}
-
-void elements_drop(struct elements_node *root, struct elements_garbage *garbage)
-{
-    if (root == NULL) {
-        return;
-    }
-    CHECK(root->references > 0);
-    root->references--;
-    if (root->references > 0) {
-        return;
-    }
-    while (garbage->count == garbage->capacity) {
-        garbage_grow(garbage);
-    }
-    garbage->nodes[garbage->count++] = root;
-}
-
-void elements_drop_before(const struct elements_place *place, struct elements_garbage *garbage)
-{
-    for (unsigned depth = 0; depth < place->leaf && place->nodes[depth]->references == 1; depth++) {
-        struct elements_inner *inner = inner_of(place->nodes[depth]);
-        for (unsigned slot = 0; slot < place->slots[depth]; slot++) {
-            elements_drop(inner->children[slot], garbage);
-            inner->children[slot] = NULL;
-        }
-    }
-}
-
-static void free_node(struct elements_node *node, struct elements_garbage *garbage)
-{
-    for (size_t i = 0; node->level > 0 && i < node->count; i++) {
-        elements_drop(inner_of(node)->children[i], garbage);
-    }
-    if ((node->holds & HOLDS_OUTSIDE) != 0) {
-        records_drop(slice_of(leaf_of(node)->bytes, leaf_of(node)->size), garbage);
-    } else if ((node->holds & HOLDS_LARGE) != 0) {
-        large_elements_drop(slice_of(leaf_of(node)->bytes, leaf_of(node)->size), garbage);
-    }
-    elements_node_free(node);
-}
-
-void elements_drop_eagerly(struct elements_node *root, struct elements_garbage *garbage)
-{
-    if (root != NULL && root->references == 1) {
-        free_node(root, garbage);
-    } else {
-        elements_drop(root, garbage);
-    }
-}
-
-bool elements_free_step(struct elements_garbage *garbage, size_t *nodes)
-{
-    while (garbage->count > 0 && *nodes > 0) {
-        free_node(garbage->nodes[--garbage->count], garbage);
-        (*nodes)--;
-    }
-    if (garbage->count > 0) {
-        return false;
-    }
-    free(garbage->nodes);
-    *garbage = (struct elements_garbage){0};
-    return true;
-}
-
-void elements_release(struct elements_node *root)
-{
-    struct elements_garbage garbage = {0};
-    size_t nodes = SIZE_MAX;
-    elements_drop_eagerly(root, &garbage);
-    (void)elements_free_step(&garbage, &nodes);
 }

@@ -20,6 +20,7 @@
 #define STORE_TREE_ELEMENTS_H
 
 #include "base/bytes.h"
+#include "base/limits.h"
 
 struct elements_garbage;
 struct elements_node; /* elements_node.h */
@@ -99,8 +100,16 @@ void elements_seek(const struct elements *elements, uint64_t rank,
 /* Returns how many elements are before the place. */
 uint64_t elements_rank(const struct elements *elements, const struct elements_place *place);
 
+/* Less data mostly stays in the CPU cache, so prefetching it would not pay off. */
+enum { CACHED_MEMORY_MAX = LIMIT(2 * 1024 * 1024, 2048) };
+
+static inline bool elements_exceed_cache(const struct elements *elements)
+{
+    return elements->memory > CACHED_MEMORY_MAX;
+}
+
 /* The maximum number of keys for elements_prefetch. */
-enum { PREFETCH_MAX = 64 };
+enum { PREFETCH_MAX = 32 };
 
 /* Prefetches the memory that a search for each of these keys will read. Goes level by level for all
  * keys at once, so that their cache misses overlap. */
@@ -118,6 +127,12 @@ bool elements_at(const struct elements *elements, struct elements_place *place,
  * The slices are valid until the next write. */
 bool elements_next(const struct elements *elements, struct elements_place *place,
                    struct element *ret_element);
+
+/* Moves the place forward to the first key that is not smaller, and returns its element, or false
+ * at the end. For keys in ascending order, this is faster than elements_find: it takes a few steps
+ * before it searches the tree. */
+bool elements_reach(const struct elements *elements, struct elements_place *place, struct slice key,
+                    struct element *ret_element);
 
 /* Returns the element with this rank, which must exist. */
 struct element elements_nth(const struct elements *elements, uint64_t rank);
@@ -154,6 +169,9 @@ void elements_own(struct elements *elements, struct elements_place *place);
 void elements_insert(struct elements *elements, struct elements_place *place,
                      const struct element *element);
 
+/* Inserts an element at the end. If the elements are sorted, its key must be the largest. */
+void elements_append(struct elements *elements, const struct element *element);
+
 /* Reads as many sized strings as fit the last leaf of a list, and appends them. The list must have
  * a root. The tree gets the same shape as with elements_insert. */
 void elements_fill_last_leaf(struct elements *elements, struct reader *strings);
@@ -174,6 +192,10 @@ static inline void elements_set_value(struct elements *elements, struct elements
 {
     elements_set_value_until(elements, place, (struct element_value){.bytes = value}, 0);
 }
+
+/* Overwrites part of the value at the place, from `offset` on. The value keeps its size. */
+void elements_patch_value(struct elements *elements, struct elements_place *place, size_t offset,
+                          struct slice bytes);
 
 /* Removes the element at the place. */
 void elements_remove(struct elements *elements, struct elements_place *place);
@@ -245,6 +267,9 @@ uint64_t elements_digest_of_part(const struct elements *elements, uint64_t first
 
 /* Adds a reference to a root, for another collection with the same elements. Takes NULL. */
 void elements_share(struct elements_node *root);
+
+/* Whether another collection has the same root, so that a write must copy it. */
+bool elements_is_shared(const struct elements *elements);
 
 /* Trees without references, which are freed in steps. A zeroed struct is empty. */
 struct elements_garbage {

@@ -6,6 +6,7 @@
  * in `known_share`, so a command that changes many places in order walks through the list only
  * once. A change at an end keeps it, for a list that changes alternately there and at one place.
  */
+#include "base/assert.h"
 #include "base/hash.h"
 #include "base/pause.h"
 #include "store/tree/elements_node.h"
@@ -203,6 +204,25 @@ void elements_digest_remove(struct elements *elements, const struct elements_pla
                                          multiply(rest, power(BASE_INVERSE, count))};
     } else if (rank + count < elements->count || rank < known->count) {
         *known = (struct elements_share){rank, before};
+    }
+}
+
+void elements_patch_value(struct elements *elements, struct elements_place *place, size_t offset,
+                          struct slice bytes)
+{
+    struct element element;
+    elements_own(elements, place);
+    CHECK(elements->is_sorted && elements->has_digest && elements_at(elements, place, &element));
+    CHECK(offset + bytes.size <= element.value.size);
+    struct elements_leaf *leaf = leaf_of(place->nodes[place->leaf]);
+    const bool is_alone = leaf->node.count == 1 && !leaf_has_waypoints(leaf);
+    const uint64_t known = is_alone ? get_u64(leaf->hash) : 0;
+    elements->digest -= known != 0 ? known : hash_of(elements, &element);
+    memcpy((uint8_t *)element.value.data + offset, bytes.data, bytes.size);
+    const uint64_t hash = hash_of(elements, &element);
+    elements->digest += hash;
+    if (is_alone) {
+        put_u64(leaf->hash, hash);
     }
 }
 

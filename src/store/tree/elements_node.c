@@ -134,6 +134,12 @@ static size_t leaf_allocation(size_t size)
     return ((needed + mask) & ~mask) - OVERHEAD;
 }
 
+static void remove_waypoints(struct elements_leaf *leaf)
+{
+    memset(leaf->waypoint_offsets, 0, sizeof leaf->waypoint_offsets);
+    memset(leaf->waypoint_indexes, 0, sizeof leaf->waypoint_indexes);
+}
+
 static struct elements_leaf *leaf_allocate(size_t size, size_t count, unsigned holds)
 {
     CHECK(size <= UINT32_MAX);
@@ -141,6 +147,7 @@ static struct elements_leaf *leaf_allocate(size_t size, size_t count, unsigned h
     leaf->node =
         (struct elements_node){.references = 1, .count = (uint16_t)count, .holds = (uint8_t)holds};
     leaf->size = (uint32_t)size;
+    remove_waypoints(leaf);
     return leaf;
 }
 
@@ -170,6 +177,52 @@ struct elements_node *leaf_splice(struct elements_node *node, size_t offset, siz
     memcpy(other->bytes + offset + new_size, leaf->bytes + offset + old_size, behind);
     elements_node_free(node);
     return &other->node;
+}
+
+static bool may_have_waypoints(const struct elements_leaf *leaf)
+{
+    return leaf->node.count > 2 * WAYPOINTS && leaf->node.count <= UINT8_MAX &&
+           leaf->size <= UINT16_MAX;
+}
+
+void leaf_set_waypoints(struct elements_node *node, bool has_values)
+{
+    struct elements_leaf *leaf = leaf_of(node);
+    if (!may_have_waypoints(leaf)) {
+        remove_waypoints(leaf);
+        return;
+    }
+    const uint8_t *at = leaf->bytes;
+    size_t passed = 0;
+    for (size_t i = 0; i < WAYPOINTS; i++) {
+        const size_t index = (i + 1) * node->count / (WAYPOINTS + 1);
+        at = element_skip(at, index - passed, has_values);
+        passed = index;
+        leaf->waypoint_offsets[i] = (uint16_t)(at - leaf->bytes);
+        leaf->waypoint_indexes[i] = (uint8_t)index;
+    }
+}
+
+void leaf_shift_waypoints(const struct elements_place *place, bool has_values, int64_t size,
+                          int64_t count)
+{
+    struct elements_leaf *leaf = leaf_of(place->nodes[place->leaf]);
+    /* A root is mostly the temporary leaf of a small collection, which nobody searches again. */
+    if (place->leaf == 0 || !may_have_waypoints(leaf)) {
+        remove_waypoints(leaf);
+        return;
+    }
+    if (!leaf_has_waypoints(leaf)) {
+        leaf_set_waypoints(&leaf->node, has_values);
+        return;
+    }
+    for (size_t i = WAYPOINTS; i-- > 0 && leaf->waypoint_offsets[i] > place->offset;) {
+        const bool is_removed = leaf->waypoint_indexes[i] + count < place->index;
+        leaf->waypoint_offsets[i] =
+            (uint16_t)(is_removed ? place->offset : leaf->waypoint_offsets[i] + size);
+        leaf->waypoint_indexes[i] =
+            (uint8_t)(is_removed ? place->index : leaf->waypoint_indexes[i] + count);
+    }
 }
 
 /* ---- inner nodes ---- */

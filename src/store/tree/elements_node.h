@@ -12,6 +12,11 @@
  *
  * So a search mostly reads only heads. Where they are equal, it compares the first key of the
  * child.
+ *
+ * Elements differ in size, so a leaf can only be read in order. To shorten that, a leaf with many
+ * elements has waypoints: the positions of a few of them, in ascending order. A waypoint may also
+ * be the end of the leaf, or equal to another one. The last offset is 0 in a leaf without
+ * waypoints.
  */
 #ifndef STORE_TREE_ELEMENTS_NODE_H
 #define STORE_TREE_ELEMENTS_NODE_H
@@ -21,6 +26,7 @@
 enum {
     INNER_SLOTS = 62,
     INNER_PREFIX_MAX = 31,
+    WAYPOINTS = 7,
 
     /* Work for pause_point, when the nodes are not in the CPU cache. */
     PAUSE_ELEMENTS_SEARCH = 300,
@@ -48,6 +54,13 @@ enum node_holds {
 struct elements_leaf {
     struct elements_node node;
     uint32_t size;
+    union {
+        uint16_t waypoint_offsets[WAYPOINTS];
+        /* Instead, for elements_patch_value: the hash of the only element, or 0. Any other change
+         * clears it along with the waypoints. */
+        uint8_t hash[8];
+    };
+    uint8_t waypoint_indexes[WAYPOINTS];
     uint8_t bytes[];
 };
 
@@ -134,9 +147,22 @@ static inline struct elements_leaf *leaf_of(const struct elements_node *node)
 struct elements_node *leaf_new(struct slice bytes, size_t count, unsigned holds);
 
 /* Replaces `old_size` bytes at `offset` by `new_size` uninitialised ones. Returns the leaf, which
- * may have moved. The leaf has one reference. */
+ * may have moved and then has no waypoints. The leaf has one reference. */
 struct elements_node *leaf_splice(struct elements_node *node, size_t offset, size_t old_size,
                                   size_t new_size);
+
+static inline bool leaf_has_waypoints(const struct elements_leaf *leaf)
+{
+    return leaf->waypoint_offsets[WAYPOINTS - 1] != 0;
+}
+
+/* Spaces the waypoints evenly, or removes them if they would not help. */
+void leaf_set_waypoints(struct elements_node *node, bool has_values);
+
+/* Adjusts the waypoints after the leaf has grown or shrunk at the place, by so many bytes and
+ * elements. */
+void leaf_shift_waypoints(const struct elements_place *place, bool has_values, int64_t size,
+                          int64_t count);
 
 /* ---- inner nodes ---- */
 

@@ -19,6 +19,7 @@ static void end_packed_leaf(struct elements *elements, struct packer *packer)
     if (packer->count > 0) {
         struct elements_node *leaf =
             leaf_new(slice_of(packer->bytes, packer->size), packer->count, packer->holds);
+        leaf_set_waypoints(leaf, elements->has_values);
         elements->memory += elements_node_footprint(leaf);
         packer->leaves[packer->leaf_count++] = leaf;
     }
@@ -133,6 +134,7 @@ static struct elements_node *merge_nodes(struct elements *elements, struct eleme
         memcpy(leaf_of(left)->bytes + before, leaf_of(right)->bytes, size);
         left->count = (uint16_t)(left->count + right->count);
         left->holds |= right->holds;
+        leaf_set_waypoints(left, elements->has_values);
     } else {
         struct elements_node *children[INNER_SLOTS];
         const size_t count = left->count + right->count;

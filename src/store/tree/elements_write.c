@@ -211,7 +211,9 @@ static void add_leaf(struct elements *elements, struct parts *parts, const uint8
 {
     if (from < to) {
         const struct slice bytes = slice_of(from, (size_t)(to - from));
-        add_part(elements, parts, leaf_new(bytes, run_count(bytes, elements->has_values), holds));
+        struct elements_node *leaf = leaf_new(bytes, run_count(bytes, elements->has_values), holds);
+        leaf_set_waypoints(leaf, elements->has_values);
+        add_part(elements, parts, leaf);
     }
 }
 
@@ -309,6 +311,7 @@ static const uint8_t *fill_previous(struct elements *elements, struct elements_p
     memcpy(leaf_of(previous)->bytes + before, moved.data, moved.size);
     previous->count = (uint16_t)(previous->count + run_count(moved, elements->has_values));
     previous->holds |= path->nodes[depth]->holds;
+    leaf_set_waypoints(previous, elements->has_values);
     add_part(elements, parts, previous);
     inner_remove(parent, path->slots[depth - 1]--);
     return cut;
@@ -373,6 +376,7 @@ static void insert(struct elements *elements, struct elements_place *place,
     uint8_t *at = splice(elements, place, place->offset, 0, size);
     (void)element_write(at, element, elements->has_values);
     place->nodes[place->leaf]->count++;
+    leaf_shift_waypoints(place, elements->has_values, (int64_t)size, 1);
     note_value(elements, place->nodes[place->leaf], element);
     add_count(elements, place, 1);
     note_earliest(place);
@@ -388,6 +392,13 @@ void elements_insert_wide(struct elements *elements, struct elements_place *plac
                           const struct element *element)
 {
     insert(elements, place, element, true);
+}
+
+void elements_append(struct elements *elements, const struct element *element)
+{
+    struct elements_place place;
+    elements_seek(elements, elements_count(elements), &place);
+    insert(elements, &place, element, false);
 }
 
 void elements_fill_last_leaf(struct elements *elements, struct reader *strings)
@@ -414,6 +425,7 @@ void elements_fill_last_leaf(struct elements *elements, struct reader *strings)
     memcpy(splice(elements, &place, place.offset, 0, size), run, size);
     elements->bytes += size;
     place.nodes[place.leaf]->count += count;
+    leaf_set_waypoints(place.nodes[place.leaf], false);
     add_count(elements, &place, count);
 }
 
@@ -421,6 +433,7 @@ void elements_append_leaf(struct elements *elements, struct slice bytes, size_t 
                           unsigned holds)
 {
     struct elements_node *leaf = leaf_new(bytes, count, holds);
+    leaf_set_waypoints(leaf, elements->has_values);
     elements->memory += elements_node_footprint(leaf);
     if (elements->root == NULL) {
         elements->root = leaf;
@@ -457,6 +470,7 @@ static uint64_t remove_from_leaf(struct elements *elements, struct elements_plac
     (void)splice(elements, place, place->offset, size, 0);
     elements->bytes -= size;
     place->nodes[place->leaf]->count = (uint16_t)(place->nodes[place->leaf]->count - removed);
+    leaf_shift_waypoints(place, elements->has_values, -(int64_t)size, -(int64_t)removed);
     add_count(elements, place, -(int64_t)removed);
     note_earliest(place);
     elements_tidy_path(elements, place);
@@ -532,6 +546,7 @@ void elements_set_value_until(struct elements *elements, struct elements_place *
     const size_t kept = size - last_size;
     uint8_t *part = splice(elements, place, place->offset + kept, old_size - kept, last_size);
     (void)element_write_last(part, &after, elements->has_values);
+    leaf_shift_waypoints(place, elements->has_values, (int64_t)size - (int64_t)old_size, 0);
     note_value(elements, place->nodes[place->leaf], &after);
     note_earliest(place);
 }

@@ -227,10 +227,9 @@ void collection_prefetch(const struct items *items, struct slice key, const stru
 void collection_prefetch_ahead(const struct collection *collection, struct reader rest,
                                size_t width, size_t done)
 {
-    enum { PREFETCHED_COUNT_MIN = 4096 }; /* Smaller trees stay in the CPU cache. */
     const struct elements *tree = collection_by_key(collection);
     if (done % PREFETCH_MAX != 1 || !shape_of(collection)->has_members ||
-        tree->count < PREFETCHED_COUNT_MIN) {
+        !elements_exceed_cache(tree)) {
         return;
     }
     struct slice names[PREFETCH_MAX];

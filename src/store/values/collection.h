@@ -84,8 +84,8 @@ uint64_t collection_replace(struct map *map, struct collection *collection);
 void collection_prefetch(const struct items *items, struct slice key, const struct slice elements[],
                          size_t count);
 
-/* Call this before each element of a bulk write. It prefetches PREFETCH_MAX elements at a time.
- * `rest` has the unread arguments, `width` per element, and `done` elements precede them. */
+/* Call this before each element of a command with many. It prefetches PREFETCH_MAX elements at a
+ * time. `rest` has the unread arguments, `width` per element, and `done` elements precede them. */
 void collection_prefetch_ahead(const struct collection *collection, struct reader rest,
                                size_t width, size_t done);
 

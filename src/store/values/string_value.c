@@ -103,18 +103,18 @@ static struct slice without_last_zeros(struct slice bytes)
     return bytes;
 }
 
+bool string_value_keeps_blocks(const struct string_value *string, size_t offset, size_t size)
+{
+    return offset % STRING_BLOCK_SIZE + size < stored_block(string, offset).size;
+}
+
 /* Overwrites stored bytes of one block in place. */
 static void patch_block(struct elements *blocks, size_t offset, struct slice bytes)
 {
     const uint32_t key = block_key(offset);
     struct elements_place place;
-    struct element block;
     CHECK(elements_find(blocks, slice_of(&key, sizeof key), &place));
-    elements_own(blocks, &place);
-    CHECK(elements_at(blocks, &place, &block));
-    elements_digest_remove(blocks, &place, 1);
-    memcpy((uint8_t *)block.value.data + offset % STRING_BLOCK_SIZE, bytes.data, bytes.size);
-    elements_digest_insert(blocks, &place, &block);
+    elements_patch_value(blocks, &place, offset % STRING_BLOCK_SIZE, bytes);
 }
 
 /* Overwrites bytes that are all in one block. */

@@ -2,6 +2,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/prefetch.h"
 #include "store/values/map.h"
 
 #include <stdlib.h>
@@ -80,12 +81,11 @@ static uint64_t *bucket_of(const struct usage *usage, uint64_t hash)
     return &usage->entries[(hash * (usage->count / BUCKET) >> HASH_BITS) * BUCKET];
 }
 
-/* GCC drops a call to a function that only prefetches. */
-__attribute__((always_inline)) static inline void prefetch(const struct usage *usage, uint64_t hash)
+static inline void prefetch(const struct usage *usage, uint64_t hash)
 {
     if (usage->count > 0) { /* A bucket may span two cache lines. */
-        __builtin_prefetch(bucket_of(usage, hash));
-        __builtin_prefetch(bucket_of(usage, hash) + BUCKET - 1);
+        PREFETCH(bucket_of(usage, hash));
+        PREFETCH(bucket_of(usage, hash) + BUCKET - 1);
     }
 }
 

@@ -2,6 +2,7 @@
 #include "search/state/execution/search.h"
 
 #include "base/amounts.h"
+#include "base/prefetch.h"
 #include "search/state/execution/plan.h"
 #include "search/state/index/hold.h"
 #include "search/state/index/record.h"
@@ -96,7 +97,7 @@ void search_prefetch(const struct search *search, const uint32_t ids[], size_t c
     struct slice keys[PREFETCH_MAX];
     for (size_t i = 0; i < count; i++) {
         keys[i] = record_key(record_at(search->index, ids[i]));
-        __builtin_prefetch(keys[i].data);
+        PREFETCH(keys[i].data);
     }
     prefetch_keys(search, keys, count);
 }
@@ -109,7 +110,7 @@ static void prefetch_hits(const struct search *search, size_t first)
     const size_t count = least(minus(end, first), PREFETCHED_HITS);
     for (size_t i = 0; i < count; i++) {
         keys[i] = search_hit_key(search, first + i);
-        __builtin_prefetch(keys[i].data);
+        PREFETCH(keys[i].data);
     }
     prefetch_keys(search, keys, count);
 }
@@ -197,7 +198,7 @@ void search_next_hit(struct search *search, size_t hit)
 {
     if (hit % PREFETCHED_HITS == 0 && search->copies == NULL) { /* Their cache misses overlap. */
         for (size_t next = hit; next < least(search->hit_count, hit + PREFETCHED_HITS); next++) {
-            __builtin_prefetch(record_at(search->index, id_of(search, next))->cells);
+            PREFETCH(record_at(search->index, id_of(search, next))->cells);
         }
     }
     if (search->may_thaw && search->index->is_wanted) {

@@ -3,6 +3,7 @@
 #include "search/state/execution/plan.h"
 
 #include "base/amounts.h"
+#include "base/prefetch.h"
 #include "search/state/index/record.h"
 
 enum { BLOCK_WORK = 200, ID_WORK = 6, RECORD_WORK = 400, CACHE_LINE_IDS = 16 };
@@ -99,7 +100,7 @@ static void keep_fields(struct search *search, struct term_join *join)
 static void prefetch_ids(const struct posting_block *block, size_t count)
 {
     for (size_t i = 0; i < count; i += CACHE_LINE_IDS) {
-        __builtin_prefetch(block->ids + i, 0, 2);
+        PREFETCH(block->ids + i, 0, 2);
     }
 }
 

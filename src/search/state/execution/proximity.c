@@ -7,6 +7,7 @@
 
 #include "base/amounts.h"
 #include "base/memory.h"
+#include "base/prefetch.h"
 #include "search/state/index/record.h"
 
 #include <stdlib.h>
@@ -208,7 +209,7 @@ bool narrow_by_proximity(struct search *search, const struct plan *plan, struct 
         for (size_t i = 0; i < ids->count && search_spend(search, RECORD_WORK); i++) {
             const struct key_record *record = record_at(search->index, ids->at[i]);
             if (i + AHEAD < ids->count) {
-                __builtin_prefetch(record_at(search->index, ids->at[i + AHEAD]));
+                PREFETCH(record_at(search->index, ids->at[i + AHEAD]));
             }
             ids->at[count] = ids->at[i];
             count += !lacks_first_pair(&window, record) && matches_record(&window, record);

@@ -5,6 +5,7 @@
 #include "base/amounts.h"
 #include "base/memory.h"
 #include "base/portable_math.h"
+#include "base/prefetch.h"
 #include "search/state/index/record.h"
 #include "search/state/merge/part.h"
 
@@ -81,7 +82,7 @@ __attribute__((always_inline)) static inline void score_batch(struct search *sea
     const double average = average_length(search);
     for (size_t i = 0; i < count; i++) {
         const uint32_t position = join->positions[i];
-        __builtin_prefetch(&lengths[ids[least(position + LENGTHS_AHEAD, last)]]);
+        PREFETCH(&lengths[ids[least(position + LENGTHS_AHEAD, last)]]);
         uint32_t frequency = detail_frequency(details[join->places[i]]);
         if (__builtin_expect(frequency == DETAIL_FREQUENCY_MAX, 0)) {
             frequency = posting_high_frequency(search, join->term, ids[position]);
@@ -253,9 +254,9 @@ static void prefetch_columns(const struct search *search, bool is_one_word)
     enum { FEW_MAX = 4096 };
     const struct id_list *matches = &search->matches;
     for (size_t i = 0; i < matches->count && matches->count <= FEW_MAX; i++) {
-        __builtin_prefetch(&search->index->lengths[matches->at[i]]);
+        PREFETCH(&search->index->lengths[matches->at[i]]);
         if (is_one_word) {
-            __builtin_prefetch(&search->index->key_heads[matches->at[i]]);
+            PREFETCH(&search->index->key_heads[matches->at[i]]);
         }
     }
 }

@@ -2,6 +2,7 @@
 #include "search/state/execution/plan.h"
 
 #include "base/amounts.h"
+#include "base/prefetch.h"
 #include "search/state/index/record.h"
 #include "types/sorted_set/geo/area.h"
 
@@ -39,7 +40,7 @@ static bool append_postings(struct search *search, const struct term *term,
             return false;
         }
         if (block + 1 < blocks + term->postings.block_count) {
-            __builtin_prefetch(block[1].ids);
+            PREFETCH(block[1].ids);
         }
         if (fields == NULL) {
             memcpy(out, block->ids, block->count * sizeof *out);

@@ -6,6 +6,7 @@
 #include "search/state/execution/plan.h"
 
 #include "base/amounts.h"
+#include "base/prefetch.h"
 #include "base/sorter.h"
 #include "search/state/execution/profile.h"
 #include "search/state/extract.h"
@@ -189,8 +190,8 @@ static void rank_all(struct ranking *ranking)
         }
         if (i + AHEAD < count && search->scores == NULL) {
             const uint32_t later = ids[is_backward ? hit.position - AHEAD : hit.position + AHEAD];
-            __builtin_prefetch(ranking->column != NULL ? (const void *)&ranking->column[later]
-                                                       : &key_heads[later]);
+            PREFETCH(ranking->column != NULL ? (const void *)&ranking->column[later]
+                                             : &key_heads[later]);
         }
         read_value(ranking, &hit, ids[hit.position]);
         if (worst != NULL && hit.value > worst->value) {
@@ -228,7 +229,7 @@ static bool write_order(struct ranking *ranking)
             part->ranks[i] = (struct hit_rank){hit->value, slice_of(hit->text, hit->text_size)};
         }
         if (i < AHEAD) {
-            __builtin_prefetch(
+            PREFETCH(
                 &ranking->search->index->records.slots[ranking->search->matches.at[hit->position]]);
         }
     }

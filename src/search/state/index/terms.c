@@ -3,6 +3,7 @@
 
 #include "base/amounts.h"
 #include "base/hash.h"
+#include "base/prefetch.h"
 #include "search/state/index/saved_index.h"
 #include "search/state/words.h"
 
@@ -171,14 +172,14 @@ static inline void add(struct search_index *index, struct new_posting posting)
 /* Each step of the way to a posting's place may be a cache miss. */
 static inline void prefetch(const struct search_index *index, const struct new_posting *next)
 {
-    __builtin_prefetch(&term_at(index, next[3 * AHEAD].term)->postings);
+    PREFETCH(&term_at(index, next[3 * AHEAD].term)->postings);
     const struct postings *later = &term_at(index, next[2 * AHEAD].term)->postings;
-    __builtin_prefetch(postings_blocks(later) + minus(later->block_count, 1));
+    PREFETCH(postings_blocks(later) + minus(later->block_count, 1));
     const struct postings *soon = &term_at(index, next[AHEAD].term)->postings;
     if (soon->block_count > 0) {
         const struct posting_block *last = postings_blocks(soon) + soon->block_count - 1;
-        __builtin_prefetch(last->ids + last->count, 1);
-        __builtin_prefetch(posting_details(last) + last->count, 1);
+        PREFETCH(last->ids + last->count, 1);
+        PREFETCH(posting_details(last) + last->count, 1);
     }
 }
 

@@ -2,6 +2,7 @@
 #ifndef SEARCH_STATE_INDEX_TERMS_H
 #define SEARCH_STATE_INDEX_TERMS_H
 
+#include "base/prefetch.h"
 #include "search/state/index/index.h"
 #include "search/state/index/postings.h"
 
@@ -102,7 +103,7 @@ static inline void term_post(struct search_index *index, struct new_posting post
     struct posting_queue *queue =
         index->queues == NULL ? NULL : posting_queue_of(index, posting.term);
     if (queue != NULL && queue->count < queue->capacity) {
-        __builtin_prefetch(queue->at + queue->count + 8, 1);
+        PREFETCH(queue->at + queue->count + 8, 1);
         queue->at[queue->count++] = posting;
     } else {
         posting_queues_bypass(index, posting);

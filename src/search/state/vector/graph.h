@@ -15,11 +15,12 @@
 #define SEARCH_STATE_VECTOR_GRAPH_H
 
 #include "base/assert.h"
+#include "base/prefetch.h"
 #include "search/state/vector/quantizer.h"
 
 #include <stdatomic.h>
 
-enum { CHUNK_SLOTS = 64, LINKS_MAX = 2 * VECTOR_M_MAX, GRAPH_LEVEL_MAX = 15, CACHE_LINE = 64 };
+enum { CHUNK_SLOTS = 64, LINKS_MAX = 2 * VECTOR_M_MAX, GRAPH_LEVEL_MAX = 15 };
 
 static const uint32_t NO_SLOT = UINT32_MAX;
 
@@ -156,15 +157,15 @@ graph_prefetch(const struct graph *graph, const uint32_t *slots, size_t count, s
 {
     enum { AHEAD = 2, SIZE_MAX_AHEAD = 2048 };
     for (size_t i = 0; at == 0 && i < count; i++) {
-        __builtin_prefetch(graph_code(graph, slots[i]), 0, 2);
+        PREFETCH(graph_code(graph, slots[i]), 0, 2);
     }
     const size_t size = graph->links_offset < SIZE_MAX_AHEAD ? graph->links_offset : SIZE_MAX_AHEAD;
     for (size_t i = at == 0 ? 0 : at + AHEAD; i <= at + AHEAD && i < count; i++) {
         const uint8_t *record = (const uint8_t *)graph_record(graph, slots[i]);
         for (size_t offset = CACHE_LINE; offset < size; offset += CACHE_LINE) {
-            __builtin_prefetch(record + offset);
+            PREFETCH(record + offset);
         }
-        __builtin_prefetch(record + size - 1, 0, 2);
+        PREFETCH(record + size - 1, 0, 2);
     }
 }
 

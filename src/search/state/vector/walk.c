@@ -2,6 +2,7 @@
 #include "search/state/vector/walk.h"
 
 #include "base/memory.h"
+#include "base/prefetch.h"
 
 #include <stdlib.h>
 
@@ -77,7 +78,7 @@ static inline void consider(struct walk *walk, uint32_t slot)
 {
     const uint64_t rank = rank_slot(walk, slot);
     if (rank < rank_heap_limit(&walk->found)) {
-        __builtin_prefetch((const uint8_t *)graph_list(walk->graph, slot, 0) + CACHE_LINE, 0, 2);
+        PREFETCH((const uint8_t *)graph_list(walk->graph, slot, 0) + CACHE_LINE, 0, 2);
         rank_heap_push(&walk->frontier, rank);
         if (accepts(walk, slot)) {
             rank_heap_keep_lowest(&walk->found, rank);
