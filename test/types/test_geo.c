@@ -116,6 +116,22 @@ static void the_cells_of_an_area_have_all_of_its_points(void **state)
     assert_true(found > 5000);
 }
 
+static void the_quick_test_rejects_only_points_that_are_farther(void **)
+{
+    struct prng prng;
+    prng_init(&prng, 5);
+    for (int i = 0; i < 100000; i++) {
+        const struct geo_point a = random_point(&prng);
+        struct geo_point b = random_point(&prng);
+        const double share = pow(10, -(i % 9));
+        b.longitude = a.longitude + (b.longitude - a.longitude) * share;
+        b.latitude = a.latitude + (b.latitude - a.latitude) * share;
+        const double distance = geo_distance(&a, &b);
+        assert_false(geo_is_clearly_farther(&a, &b, distance));
+        assert_true(share > 0.01 || geo_is_clearly_farther(&a, &b, distance * 0.98));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -123,6 +139,7 @@ int main(void)
         cmocka_unit_test(distances_are_the_same_on_all_processors),
         cmocka_unit_test(a_score_stands_for_a_point_within_half_a_metre),
         cmocka_unit_test(the_cells_of_an_area_have_all_of_its_points),
+        cmocka_unit_test(the_quick_test_rejects_only_points_that_are_farther),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

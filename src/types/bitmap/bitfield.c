@@ -211,10 +211,29 @@ static bool change_field(struct store *store, struct string_value *value,
 
 /* ---- commands ---- */
 
+/* A large string is changed as a copy, which is dropped if it outgrows the memory budget. That
+ * copies whole blocks, and is unnecessary if no write can need memory. */
+static bool can_patch(struct store *store, struct item_place *place,
+                      const struct string_value *value, struct reader arguments)
+{
+    if (!string_value_has_blocks(value)) {
+        return false;
+    }
+    for (struct field_request request = {0}; next_request(store, &arguments, &request);) {
+        if (request.verb != FIELD_GET &&
+            !string_value_keeps_blocks(value, request.offset / 8, field_bytes(&request))) {
+            return false;
+        }
+    }
+    (void)items_own_value(&store->map.database->items, place, &store->map.garbage);
+    return !elements_is_shared(&value->blocks);
+}
+
 /* Makes the value writable with at least this size, for write_field. Returns false, with the status
  * set, if that is too much work for so many parts. */
 static bool begin_change(struct store *store, struct item_place *place, const struct item *item,
-                         struct string_value *value, size_t size, size_t count, struct reply *reply)
+                         struct string_value *value, size_t size, size_t count, bool patches,
+                         struct reply *reply)
 {
     size = size > value->size ? size : value->size;
     const bool is_large = size > VALUE_SIZE_MAX;
@@ -224,11 +243,11 @@ static bool begin_change(struct store *store, struct item_place *place, const st
                     reply)) {
         return false;
     }
-    if (is_large) {
+    if (!is_large) {
+        *value = string_value_of_bytes(slice_of(string_edit_begin(store, place, item, size), size));
+    } else if (!patches) {
         *value = string_value_copy(value);
         string_value_write(value, size, slice_of(NULL, 0));
-    } else {
-        *value = string_value_of_bytes(slice_of(string_edit_begin(store, place, item, size), size));
     }
     return true;
 }
@@ -277,7 +296,8 @@ static void execute_bitfield(struct store *store, struct reader *arguments, stru
     }
     struct string_value value = string_value_of(item);
     bool changes = size > value.size;
-    if (size > 0 && !begin_change(store, &place, item, &value, size, count, reply)) {
+    const bool patches = size > 0 && can_patch(store, &place, &value, *arguments);
+    if (size > 0 && !begin_change(store, &place, item, &value, size, count, patches, reply)) {
         return;
     }
     struct field_request request = {0};
@@ -292,6 +312,9 @@ static void execute_bitfield(struct store *store, struct reader *arguments, stru
         } else {
             reply_put_integer(&store->page, (int64_t)read_field(&value, &request));
         }
+    }
+    if (patches) {
+        value = string_value_copy(&value); /* for end_change to take over */
     }
     if (size > 0) {
         end_change(store, key, &place, item, &value, changes && fits, reply);

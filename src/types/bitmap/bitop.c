@@ -1,9 +1,11 @@
 /* BITOP: combines the bits of several strings, block by block. */
 #include "types/bitmap/bitmap.h"
 
+#include "base/amounts.h"
 #include "base/limits.h"
 #include "base/memory.h"
 #include "base/pause.h"
+#include "base/vectorized.h"
 #include "store/commands/arguments.h"
 
 #include <stdlib.h>
@@ -81,61 +83,81 @@ static bool is_gap(const struct sources *sources, size_t from)
     return true;
 }
 
-enum { BLOCK_WORDS = STRING_BLOCK_SIZE / sizeof(uint64_t) };
+/* Returns `size` bytes of a source. They are copied to `room` only if some are not stored. */
+static const uint8_t *read_block(const struct string_value *string, size_t from, size_t size,
+                                 uint8_t room[STRING_BLOCK_SIZE])
+{
+    pause_point(size / 8);
+    if (from + size <= string->size) {
+        const struct slice piece = string_value_piece(string, from, from + size);
+        if (piece.size == size) {
+            return piece.data;
+        }
+    }
+    string_value_read(string, from, size, room);
+    return room;
+}
+
+/* Any operation after XOR is DIFF here. `result` may be one of the operands. */
+VECTORIZED static void combine_two(enum bit_operation operation, const uint8_t *left,
+                                   const uint8_t *right, size_t size, uint8_t *result)
+{
+    for (size_t i = 0; i < size; i++) {
+        result[i] = (uint8_t)(operation == BITS_AND   ? left[i] & right[i]
+                              : operation == BITS_OR  ? left[i] | right[i]
+                              : operation == BITS_XOR ? left[i] ^ right[i]
+                                                      : left[i] & ~right[i]);
+    }
+}
 
 /* The newer operations, which depend on the first source, and on how many others have a bit. */
-static void combine_with_first(const struct sources *sources, size_t from, size_t words,
-                               uint64_t first[BLOCK_WORDS])
+static void combine_with_first(const struct sources *sources, size_t from, size_t size,
+                               const uint8_t *first, uint8_t result[STRING_BLOCK_SIZE])
 {
     const enum bit_operation operation = sources->operation;
-    uint64_t other[BLOCK_WORDS];
-    uint64_t any[BLOCK_WORDS];
-    uint64_t several[BLOCK_WORDS];
-    memset(any, 0, words * 8);
-    memset(several, 0, words * 8);
+    uint8_t room[STRING_BLOCK_SIZE];
+    uint8_t any[STRING_BLOCK_SIZE];
+    uint8_t several[STRING_BLOCK_SIZE];
+    memset(any, 0, size);
+    memset(several, 0, size);
     for (size_t source = 1; source < sources->count; source++) {
-        pause_point(words);
-        string_value_read(&sources->strings[source], from, words * 8, (uint8_t *)other);
-        for (size_t i = 0; i < words; i++) {
+        const uint8_t *other = read_block(&sources->strings[source], from, size, room);
+        for (size_t i = 0; i < size; i++) {
             several[i] |= any[i] & other[i];
             any[i] |= other[i];
         }
     }
-    for (size_t i = 0; i < words; i++) {
-        first[i] = operation == BITS_ONE     ? (first[i] ^ any[i]) & ~several[i]
-                   : operation == BITS_DIFF  ? first[i] & ~any[i]
-                   : operation == BITS_DIFF1 ? ~first[i] & any[i]
-                                             : first[i] & any[i];
+    if (operation == BITS_ONE) {
+        combine_two(BITS_XOR, first, any, size, result);
+        combine_two(BITS_DIFF, result, several, size, result);
+    } else if (operation == BITS_DIFF1) {
+        combine_two(BITS_DIFF, any, first, size, result);
+    } else {
+        combine_two(operation == BITS_DIFF ? BITS_DIFF : BITS_AND, first, any, size, result);
     }
 }
 
 /* Computes the block of the result that begins at `from`, and returns its bytes. */
 static struct slice combine(const struct sources *sources, size_t from,
-                            uint64_t result[BLOCK_WORDS])
+                            uint8_t result[STRING_BLOCK_SIZE])
 {
-    const enum bit_operation operation = sources->operation;
-    const size_t size =
-        sources->size - from < STRING_BLOCK_SIZE ? sources->size - from : STRING_BLOCK_SIZE;
-    const size_t words = (size + 7) / 8;
-    uint64_t other[BLOCK_WORDS];
-    string_value_read(&sources->strings[0], from, words * 8, (uint8_t *)result);
-    if (operation > BITS_NOT) {
-        combine_with_first(sources, from, words, result);
+    const size_t size = least(sources->size - from, STRING_BLOCK_SIZE);
+    uint8_t room[STRING_BLOCK_SIZE];
+    const uint8_t *left = read_block(&sources->strings[0], from, size, result);
+    if (sources->operation > BITS_NOT) {
+        combine_with_first(sources, from, size, left, result);
+        return slice_of(result, size);
+    }
+    if (sources->operation == BITS_NOT) {
+        combine_two(BITS_XOR, left, memset(room, 0xff, size), size, result);
         return slice_of(result, size);
     }
     for (size_t source = 1; source < sources->count; source++) {
-        pause_point(words);
-        string_value_read(&sources->strings[source], from, words * 8, (uint8_t *)other);
-        for (size_t i = 0; i < words; i++) {
-            result[i] = operation == BITS_AND  ? result[i] & other[i]
-                        : operation == BITS_OR ? result[i] | other[i]
-                                               : result[i] ^ other[i];
-        }
+        const uint8_t *right = read_block(&sources->strings[source], from, size, room);
+        combine_two(sources->operation, left, right, size, result);
+        left = result;
     }
-    for (size_t i = 0; i < words && operation == BITS_NOT; i++) {
-        result[i] = ~result[i];
-    }
-    return slice_of(result, size);
+    return slice_of(left, size);
 }
 
 static void note_overwrite(struct store *store, const struct item *before)
@@ -148,7 +170,7 @@ static void note_overwrite(struct store *store, const struct item *before)
 static void store_small(struct store *store, const struct sources *sources,
                         struct slice destination)
 {
-    uint64_t block[BLOCK_WORDS];
+    uint8_t block[STRING_BLOCK_SIZE];
     buf_clear(&store->value);
     for (size_t from = 0; from < sources->size; from += STRING_BLOCK_SIZE) {
         buf_append_slice(&store->value, combine(sources, from, block));
@@ -181,7 +203,7 @@ static uint64_t computed_size(const struct sources *sources)
 static void store_large(struct store *store, const struct sources *sources,
                         struct slice destination, struct reply *reply)
 {
-    uint64_t block[BLOCK_WORDS];
+    uint8_t block[STRING_BLOCK_SIZE];
     struct string_value result = {0};
     /* The leader predicts the size for an entry (growth.h), and this does so for a script. */
     if (store->notes != NULL && !growth_fits(store, computed_size(sources), reply)) {

@@ -167,7 +167,8 @@ static void execute_hmget(struct store *store, struct reader *arguments, struct 
     struct collection hash;
     if (read_hash(store, arguments, &hash)) {
         (void)reply_put_many(&store->page, VALUE_ARRAY, reader_count_sized(*arguments));
-        while (arguments->left > 0 && !reply_is_too_large(store)) {
+        for (size_t i = 0; arguments->left > 0 && !reply_is_too_large(store); i++) {
+            collection_prefetch_ahead(&hash, *arguments, 1, i);
             put_field(store, &hash, reader_sized(arguments));
         }
     }

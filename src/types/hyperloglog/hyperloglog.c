@@ -1,6 +1,7 @@
 #include "types/hyperloglog/hyperloglog.h"
 
 #include "base/murmur.h"
+#include "base/vectorized.h"
 
 #include <math.h>
 
@@ -16,9 +17,8 @@ enum {
     SPARSE = 1,
     REGISTER_BITS = 6,
     RANKS = 1 << REGISTER_BITS,
-    GROUP_REGISTERS = 8, /* Dense registers are converted in groups, one word at a time. */
+    GROUP_REGISTERS = 16, /* Dense registers are converted in groups, one vector at a time. */
     GROUP_SIZE = GROUP_REGISTERS * REGISTER_BITS / 8,
-    GROUPS = HYPERLOGLOG_REGISTERS / GROUP_REGISTERS,
     DENSE_SIZE = HEADER_SIZE + HYPERLOGLOG_REGISTERS * REGISTER_BITS / 8,
     RANK_MAX = 64 - HYPERLOGLOG_INDEX_BITS + 1,
     SHORT_ZEROS_MAX = 64, /* registers of a run with one byte */
@@ -94,41 +94,53 @@ static enum hyperloglog_change raise_dense(struct buf *value, unsigned index, ui
     return HYPERLOGLOG_CHANGED;
 }
 
-/* Returns the 48 bits of a group. The load begins before the group, so that it never passes the end
- * of the counter. */
-static uint64_t get_group(struct slice value, size_t group)
+typedef uint8_t group_bytes __attribute__((vector_size(GROUP_REGISTERS)));
+typedef uint32_t group_words __attribute__((vector_size(GROUP_REGISTERS)));
+
+/* Gives each three bytes a word, and then each of their four registers a byte. A load begins before
+ * its group, so that it never passes the end of the counter. */
+VECTORIZED static void merge_dense(const uint8_t *dense, uint8_t *registers)
 {
-    return get_u64(value.data + HEADER_SIZE - 2 + group * GROUP_SIZE) >> 16;
+    uint8_t ranks[HYPERLOGLOG_REGISTERS];
+    for (size_t at = 0; at < HYPERLOGLOG_REGISTERS; at += GROUP_REGISTERS, dense += GROUP_SIZE) {
+        group_bytes bytes;
+        memcpy(&bytes, dense + GROUP_SIZE - sizeof bytes, sizeof bytes);
+        group_words bits = (group_words)__builtin_shufflevector(bytes, bytes, 4, 5, 6, 6, 7, 8, 9,
+                                                                9, 10, 11, 12, 12, 13, 14, 15, 15);
+        bits = (bits & 0x00000fff) | (bits << 4 & 0x0fff0000);
+        bits = (bits & 0x003f003f) | (bits << 2 & 0x3f003f00);
+        memcpy(ranks + at, &bits, sizeof bits);
+    }
+    for (size_t i = 0; i < HYPERLOGLOG_REGISTERS; i++) {
+        registers[i] = ranks[i] > registers[i] ? ranks[i] : registers[i];
+    }
 }
 
-static void merge_dense(struct slice value, uint8_t *registers)
+/* The reverse of that conversion. */
+VECTORIZED static void write_dense(const uint8_t *registers, uint8_t *dense)
 {
-    enum { CHUNK_GROUPS = 64 };
-    uint8_t ranks[CHUNK_GROUPS * GROUP_REGISTERS];
-    for (size_t first = 0; first < GROUPS; first += CHUNK_GROUPS, registers += sizeof ranks) {
-        for (size_t i = 0; i < CHUNK_GROUPS; i++) {
-            /* Moves halves apart three times, until each register has its own byte. */
-            uint64_t bits = get_group(value, first + i);
-            bits = (bits & 0x0000000000ffffff) | (bits << 8 & 0x00ffffff00000000);
-            bits = (bits & 0x00000fff00000fff) | (bits << 4 & 0x0fff00000fff0000);
-            bits = (bits & 0x003f003f003f003f) | (bits << 2 & 0x3f003f003f003f00);
-            put_u64(ranks + i * GROUP_REGISTERS, bits);
-        }
-        for (size_t i = 0; i < sizeof ranks; i++) {
-            registers[i] = ranks[i] > registers[i] ? ranks[i] : registers[i];
-        }
+    for (size_t at = 0; at < HYPERLOGLOG_REGISTERS; at += GROUP_REGISTERS, dense += GROUP_SIZE) {
+        group_words bits;
+        memcpy(&bits, registers + at, sizeof bits);
+        bits = (bits & 0x003f003f) | (bits >> 2 & 0x0fc00fc0);
+        bits = (bits & 0x00000fff) | (bits >> 4 & 0x00fff000);
+        const group_bytes bytes =
+            __builtin_shufflevector((group_bytes)bits, (group_bytes)bits, 0, 1, 2, 4, 5, 6, 8, 9,
+                                    10, 12, 13, 14, 0, 0, 0, 0);
+        memcpy(dense, &bytes, GROUP_SIZE);
     }
 }
 
 /* Adds up how many registers have each rank. Counting pairs of registers halves the increments. */
-static void count_dense(struct slice value, unsigned counts[RANKS])
+static void count_ranks(const uint8_t *registers, unsigned counts[RANKS])
 {
     enum { PAIRS = RANKS * RANKS };
     uint16_t pairs[PAIRS] = {0};
-    for (size_t group = 0; group < GROUPS; group++) {
-        const uint64_t bits = get_group(value, group);
-        for (unsigned i = 0; i < GROUP_REGISTERS; i += 2) {
-            pairs[(bits >> i * REGISTER_BITS) % PAIRS]++;
+    for (size_t at = 0; at < HYPERLOGLOG_REGISTERS; at += sizeof(uint64_t)) {
+        const uint64_t bytes = get_u64(registers + at);
+        const uint64_t bits = (bytes & 0x003f003f003f003f) | (bytes >> 2 & 0x0fc00fc00fc00fc0);
+        for (unsigned shift = 0; shift < 64; shift += 16) {
+            pairs[(uint16_t)(bits >> shift)]++;
         }
     }
     uint16_t columns[RANKS] = {0};
@@ -268,7 +280,7 @@ static enum hyperloglog_change raise_sparse(struct buf *value, unsigned index, u
     return HYPERLOGLOG_CHANGED;
 }
 
-/* As count_dense. Returns false if the runs do not cover the registers. */
+/* As count_ranks. Returns false if the runs do not cover the registers. */
 static bool count_sparse(struct slice value, unsigned counts[RANKS])
 {
     unsigned index = 0;
@@ -296,7 +308,7 @@ void hyperloglog_init(struct buf *value)
 bool hyperloglog_merge(struct slice value, uint8_t *registers)
 {
     if (hyperloglog_is_dense(value)) {
-        merge_dense(value, registers);
+        merge_dense(value.data + HEADER_SIZE, registers);
         return true;
     }
     unsigned index = 0;
@@ -306,28 +318,28 @@ bool hyperloglog_merge(struct slice value, uint8_t *registers)
         if (at > value.size || index + run.count > HYPERLOGLOG_REGISTERS) {
             return false;
         }
-        for (const unsigned end = index + run.count; index < end; index++) {
-            registers[index] = run.rank > registers[index] ? run.rank : registers[index];
+        for (unsigned i = index; run.rank > 0 && i < index + run.count; i++) {
+            registers[i] = run.rank > registers[i] ? run.rank : registers[i];
         }
+        index += run.count;
     }
     return index == HYPERLOGLOG_REGISTERS;
 }
 
+void hyperloglog_set_dense(struct buf *value, const uint8_t *registers)
+{
+    value->size = HEADER_SIZE;
+    value->data[ENCODING_AT] = DENSE;
+    write_dense(registers, buf_extend(value, DENSE_SIZE - HEADER_SIZE));
+}
+
 bool hyperloglog_make_dense(struct buf *value)
 {
-    if (hyperloglog_is_dense(buf_slice(value))) {
-        return true;
-    }
     uint8_t registers[HYPERLOGLOG_REGISTERS] = {0};
     if (!hyperloglog_merge(buf_slice(value), registers)) {
         return false;
     }
-    value->size = HEADER_SIZE;
-    value->data[ENCODING_AT] = DENSE;
-    memset(buf_extend(value, DENSE_SIZE - HEADER_SIZE), 0, DENSE_SIZE - HEADER_SIZE);
-    for (unsigned i = 0; i < HYPERLOGLOG_REGISTERS; i++) {
-        set_register(value->data + HEADER_SIZE, i, registers[i]);
-    }
+    hyperloglog_set_dense(value, registers);
     return true;
 }
 
@@ -339,13 +351,28 @@ static enum hyperloglog_change raise_register(struct buf *value, unsigned index,
                                                   : raise_sparse(value, index, rank, place);
 }
 
-enum hyperloglog_change hyperloglog_add(struct buf *value, struct slice element)
+/* Returns the element's rank, and its register. */
+static uint8_t rank_of(struct slice element, unsigned *ret_index)
 {
     const uint64_t hash = hash_element(element);
-    const unsigned index = (unsigned)(hash & (HYPERLOGLOG_REGISTERS - 1));
     const uint64_t rest = hash >> HYPERLOGLOG_INDEX_BITS | 1ULL << (64 - HYPERLOGLOG_INDEX_BITS);
+    *ret_index = (unsigned)(hash & (HYPERLOGLOG_REGISTERS - 1));
+    return (uint8_t)(__builtin_ctzll(rest) + 1);
+}
+
+bool hyperloglog_dense_covers(struct slice value, struct slice element)
+{
+    unsigned index;
+    const uint8_t rank = rank_of(element, &index);
+    return get_register(value.data + HEADER_SIZE, index) >= rank;
+}
+
+enum hyperloglog_change hyperloglog_add(struct buf *value, struct slice element)
+{
+    unsigned index;
+    const uint8_t rank = rank_of(element, &index);
     struct run_place place = first_run;
-    return raise_register(value, index, (uint8_t)(__builtin_ctzll(rest) + 1), &place);
+    return raise_register(value, index, rank, &place);
 }
 
 enum hyperloglog_change hyperloglog_raise(struct buf *value, const uint8_t *registers)
@@ -418,9 +445,7 @@ static uint64_t estimate(const unsigned counts[RANKS])
 uint64_t hyperloglog_estimate(const uint8_t *registers)
 {
     unsigned counts[RANKS] = {0};
-    for (unsigned i = 0; i < HYPERLOGLOG_REGISTERS; i++) {
-        counts[registers[i] % RANKS]++;
-    }
+    count_ranks(registers, counts);
     return estimate(counts);
 }
 
@@ -428,7 +453,9 @@ bool hyperloglog_count(struct slice value, uint64_t *ret_count)
 {
     unsigned counts[RANKS] = {0};
     if (hyperloglog_is_dense(value)) {
-        count_dense(value, counts);
+        uint8_t registers[HYPERLOGLOG_REGISTERS] = {0};
+        merge_dense(value.data + HEADER_SIZE, registers);
+        count_ranks(registers, counts);
     } else if (!count_sparse(value, counts)) {
         return false;
     }

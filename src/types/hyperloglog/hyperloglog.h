@@ -42,6 +42,12 @@ void hyperloglog_init(struct buf *value);
 /* Adds an element. Returns whether the estimate may have changed. */
 enum hyperloglog_change hyperloglog_add(struct buf *value, struct slice element);
 
+/* Whether adding the element would leave a dense counter as it is. */
+bool hyperloglog_dense_covers(struct slice value, struct slice element);
+
+/* Makes a counter of either encoding a dense one with these registers. */
+void hyperloglog_set_dense(struct buf *value, const uint8_t *registers);
+
 /* Returns false if the runs do not cover the registers. */
 bool hyperloglog_make_dense(struct buf *value);
 
@@ -57,7 +63,7 @@ void hyperloglog_forget_cached(struct buf *value);
 
 uint64_t hyperloglog_estimate(const uint8_t *registers);
 
-/* Returns the estimate of one counter, without unpacking its registers. Ignores the cached count.
+/* Returns the estimate of one counter. Ignores the cached count.
  * Returns false if the runs do not cover the registers. */
 bool hyperloglog_count(struct slice value, uint64_t *ret_count);
 

@@ -46,12 +46,49 @@ static void begin_change(struct store *store, const struct item *item)
     }
 }
 
+static bool spend_rewrite(struct store *store, size_t before, size_t after, struct reply *reply)
+{
+    const uint64_t rewrite = value_rewrite_work(before, after);
+    return spend_work(store, work_estimate(store, rewrite / 4, rewrite), reply);
+}
+
+/* A dense counter keeps its size and cannot be damaged, so it is changed in place. */
+static void add_to_dense(struct store *store, struct slice key, struct item_place *place,
+                         struct reader *elements, struct reply *reply)
+{
+    const struct item *item = &place->item;
+    const size_t size = item->value.size;
+    struct buf value = {0}; /* borrowed */
+    while (elements->left > 0) {
+        pause_point(PAUSE_COMPARE);
+        const struct slice element = reader_sized(elements);
+        if (value.size == 0 && !hyperloglog_dense_covers(item->value, element)) {
+            if (!spend_rewrite(store, size, size, reply)) {
+                return;
+            }
+            value = (struct buf){.data = string_edit_begin(store, place, item, size), .size = size};
+        }
+        if (value.size > 0) {
+            (void)hyperloglog_add(&value, element);
+        }
+    }
+    if (value.size > 0) {
+        hyperloglog_forget_cached(&value);
+        string_edit_end(store, key, place, item, reply);
+    }
+    reply_put_integer(&store->page, value.size > 0);
+}
+
 static void execute_pfadd(struct store *store, struct reader *arguments, struct reply *reply)
 {
     const struct slice key = reader_sized(arguments);
     struct item_place place;
     const struct item *item = map_locate(&store->map, key, &place);
     if (!is_counter(store, item)) {
+        return;
+    }
+    if (item != NULL && hyperloglog_is_dense(item->value)) {
+        add_to_dense(store, key, &place, arguments, reply);
         return;
     }
     const size_t before = item == NULL ? 0 : item->value.size;
@@ -73,8 +110,7 @@ static void execute_pfadd(struct store *store, struct reader *arguments, struct 
         changes = changes || change == HYPERLOGLOG_CHANGED;
     }
     if (changes) {
-        const uint64_t rewrite = value_rewrite_work(before, store->value.size);
-        if (!spend_work(store, work_estimate(store, rewrite / 4, rewrite), reply)) {
+        if (!spend_rewrite(store, before, store->value.size, reply)) {
             return;
         }
         hyperloglog_forget_cached(&store->value);
@@ -173,8 +209,10 @@ static void execute_pfmerge(struct store *store, struct reader *arguments, struc
         const struct item *item = map_locate(&store->map, key, &place);
         const size_t before = item == NULL ? 0 : item->value.size;
         begin_change(store, item);
-        if ((is_dense && !hyperloglog_make_dense(&store->value)) ||
-            hyperloglog_raise(&store->value, registers) == HYPERLOGLOG_DAMAGED) {
+        if (is_dense) { /* The registers include those of the destination. */
+            hyperloglog_set_dense(&store->value, registers);
+        }
+        if (!is_dense && hyperloglog_raise(&store->value, registers) == HYPERLOGLOG_DAMAGED) {
             (void)fail_damaged(store);
         } else if (spend_work(store, value_rewrite_work(before, store->value.size), reply)) {
             hyperloglog_forget_cached(&store->value);

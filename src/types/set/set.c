@@ -107,7 +107,8 @@ static void execute_smismember(struct store *store, struct reader *arguments, st
     struct collection set;
     if (read_set(store, arguments, &set)) {
         (void)reply_put_many(&store->page, VALUE_ARRAY, reader_count_sized(*arguments));
-        while (arguments->left > 0 && !reply_is_too_large(store)) {
+        for (size_t i = 0; arguments->left > 0 && !reply_is_too_large(store); i++) {
+            collection_prefetch_ahead(&set, *arguments, 1, i);
             reply_put_integer(&store->page, has_member(&set, reader_sized(arguments)));
         }
     }

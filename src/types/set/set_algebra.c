@@ -1,9 +1,8 @@
 /*
  * The members of a result are found one after the other, in order, while the sets do not change.
  *
- * All sets are sorted, so each one is read only forwards. To reach a member, a cursor first takes a
- * few steps, which is best among sets of similar sizes, and then searches the tree. So a small set
- * and a huge one take little more time than a search for each member of the small one.
+ * All sets are sorted, so each one is read only forwards, with elements_reach. So a small set and a
+ * huge one take little more time than a search for each member of the small one.
  */
 #include "types/set/set_algebra.h"
 
@@ -13,8 +12,6 @@
 #include "store/values/collection.h"
 
 #include <stdlib.h>
-
-enum { STEPS_BEFORE_SEARCH = 16 };
 
 /* One of the sets, and the member that has been reached in it. */
 struct set_cursor {
@@ -51,15 +48,9 @@ static bool cursor_step(struct set_cursor *set)
  * Returns false if there is none. */
 static bool cursor_reach(struct set_cursor *set, struct slice member)
 {
-    for (unsigned steps = 0; slice_compare(set->member, member) < 0; steps++) {
-        if (steps == STEPS_BEFORE_SEARCH) {
-            (void)elements_find(&set->elements, member, &set->next);
-        }
-        if (!cursor_step(set)) {
-            return false;
-        }
-    }
-    return true;
+    struct element element;
+    return slice_compare(set->member, member) >= 0 ||
+           (elements_reach(&set->elements, &set->next, member, &element) && cursor_step(set));
 }
 
 /* ---- the heap ---- */
@@ -318,14 +309,6 @@ void put_intersection_size(struct store *store, struct reader keys, int64_t limi
     reply_put_integer(&store->page, count);
 }
 
-/* Adds a member that is larger than all others. */
-static void append_member(struct collection *set, struct slice member)
-{
-    struct elements_place place;
-    CHECK(!elements_find(&set->elements, member, &place));
-    elements_insert(&set->elements, &place, &(struct element){.key = member});
-}
-
 /* Adds the result to a new set. Returns false if a budget is too small. */
 static bool collect(struct store *store, struct set_algebra *algebra, struct collection *set,
                     struct reply *reply)
@@ -335,7 +318,7 @@ static bool collect(struct store *store, struct set_algebra *algebra, struct col
         if (!spend_work(store, WORK_ELEMENT + work_estimate(store, member.size, 0), reply)) {
             return false;
         }
-        append_member(set, member);
+        elements_append(&set->elements, &(struct element){.key = member});
         if (!collection_fits(store, set, reply)) {
             return false;
         }

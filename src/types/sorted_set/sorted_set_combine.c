@@ -81,19 +81,28 @@ static struct scored_member decode(const struct combined_set *set, const struct 
 static bool find_score(const struct combined_set *set, struct slice member, double *ret_score)
 {
     struct elements_place place;
-    struct slice value;
+    struct element element;
     if (set->is_small) {
         return sorted_set_score_in_run(&set->elements, member, ret_score);
     }
-    if (!set->has_scores) {
-        *ret_score = 1;
-        return elements_find(&set->elements, member, &place);
+    const bool exists = set->place != NULL
+                            ? elements_reach(&set->elements, set->place, member, &element) &&
+                                  slice_equal(element.key, member)
+                            : elements_find(&set->elements, member, &place) &&
+                                  elements_at(&set->elements, &place, &element);
+    if (exists) {
+        *ret_score = decode(set, &element).score;
     }
-    if (!elements_get(&set->elements, member, &value)) {
-        return false;
+    return exists;
+}
+
+/* Prepares a set for being read or searched in the order of its members. */
+static void place_at_first(struct combined_set *set)
+{
+    if (!set->is_small) {
+        set->place = memory_new(1, sizeof *set->place);
+        elements_seek(&set->elements, 0, set->place);
     }
-    *ret_score = sorted_set_decode_score(value);
-    return true;
 }
 
 /* ---- scores ---- */
@@ -217,10 +226,7 @@ static void begin_merge(struct combination *combination)
     for (size_t i = 0; i < combination->count; i++) {
         struct combined_set *set = &combination->sets[i];
         struct slice member;
-        if (!set->is_small) {
-            set->place = memory_new(1, sizeof *set->place);
-            elements_seek(&set->elements, 0, set->place);
-        }
+        place_at_first(set);
         if (read_next(set, &member)) {
             member_heap_add(&combination->heap, member, i);
         }
@@ -366,6 +372,9 @@ bool combination_begin(struct store *store, struct combination *combination, str
         elements_walk_begin(&first->by_score, first->count, true, &combination->descent);
     } else {
         elements_seek(&first->elements, 0, &combination->first_next);
+        for (size_t i = 1; i < combination->count && !first->is_small; i++) {
+            place_at_first(&combination->sets[i]);
+        }
     }
     return true;
 }

@@ -276,7 +276,8 @@ static void execute_zmscore(struct store *store, struct reader *arguments, struc
     struct collection set;
     if (read_collection(store, reader_sized(arguments), TYPE_SORTED_SET, &set)) {
         (void)reply_put_many(&store->page, VALUE_ARRAY, reader_count_sized(*arguments));
-        while (arguments->left > 0 && !reply_is_too_large(store)) {
+        for (size_t i = 0; arguments->left > 0 && !reply_is_too_large(store); i++) {
+            collection_prefetch_ahead(&set, *arguments, 1, i);
             put_score(store, &set, reader_sized(arguments));
         }
     }

@@ -10,6 +10,7 @@ sys.path.insert(0, os.path.join(HERE, "../../lib"))
 sys.path.insert(0, os.path.join(HERE, ".."))
 
 import resp
+from cluster import Environment
 from differential import RedisServer
 from tap import case, expect, expect_equal, release_of, run, wait_until
 
@@ -77,6 +78,29 @@ def random_request(chance):
                 ("PFADD", key, "x"), ("HGET", key, "f"), ("SETRANGE", key, 512 * MIB, "x"),
                 ("SORT", "names", "ALPHA", "GET", "*")]),
     ])
+
+
+@case()
+def bitfield_changes_no_copy_and_keeps_the_digest(env: Environment) -> None:
+    cluster = env.cluster()
+    with connect(cluster.wait_leader()) as connection:
+        original = store(connection, "a", 2 * MIB)
+        changed = bytearray(original)
+        for number, at in enumerate([5, 6, BLOCK - 1, 5, MIB, 5, MIB]):
+            if number in (0, 4):
+                connection.ask("COPY", "a", "b", "REPLACE")
+                original = bytes(changed)
+            changed[at] = (changed[at] + 3) % 256
+            reply = connection.ask("BITFIELD", "a", "INCRBY", "u8", f"#{at}", 3)
+            expect_equal(reply, [changed[at]])
+            expect_same(connection.ask("GET", "b"), original, "the copy")
+        expect_same(connection.ask("GET", "a"), bytes(changed), "the value")
+    # A server that loads a snapshot hashes every block again.
+    expect_equal(env.client(cluster, "snapshot").returncode, 0, "snapshot")
+    follower = cluster.followers()[0]
+    follower.terminate()
+    follower.start()
+    cluster.wait_equal()
 
 
 @case(timeout=120)

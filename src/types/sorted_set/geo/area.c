@@ -13,10 +13,14 @@ bool geo_area_contains(const struct geo_area *area, const struct geo_point *poin
     if (area->is_box) {
         const struct geo_point below = {point->longitude, area->center.latitude};
         const struct geo_point beside = {area->center.longitude, point->latitude};
-        if (geo_distance(point, &below) > area->height ||
+        if (geo_is_clearly_farther(point, &below, area->height) ||
+            geo_is_clearly_farther(point, &beside, area->width) ||
+            geo_distance(point, &below) > area->height ||
             geo_distance(point, &beside) > area->width) {
             return false;
         }
+    } else if (geo_is_clearly_farther(&area->center, point, area->width)) {
+        return false;
     }
     const double distance = geo_distance(&area->center, point);
     if (!area->is_box && distance > area->width) {

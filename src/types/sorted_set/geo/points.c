@@ -149,6 +149,33 @@ double geo_distance(const struct geo_point *a, const struct geo_point *b)
     return 2 * GEO_EARTH_RADIUS_M * angle_of_sine(sqrt(square));
 }
 
+/* Partial sums of the Taylor series that end with a negative term are lower bounds. */
+static double sine_at_least(double angle)
+{
+    const double bound = fabs(angle) * (1 - angle * angle * (1.0 / 6));
+    return bound > 0 ? bound : 0;
+}
+
+static double cosine_at_least(double angle)
+{
+    const double square = angle * angle;
+    const double bound = 1 - square * (1.0 / 2 - square * (1.0 / 24 - square * (1.0 / 720)));
+    return bound > 0 ? bound : 0;
+}
+
+/* The haversine formula with lower bounds. The chord is never longer than the arc. */
+bool geo_is_clearly_farther(const struct geo_point *a, const struct geo_point *b, double metres)
+{
+    static const double margin = 1.000001; /* for rounding errors */
+    const double latitude_a = geo_radians(a->latitude);
+    const double latitude_b = geo_radians(b->latitude);
+    const double u = sine_at_least((latitude_b - latitude_a) / 2);
+    const double v = sine_at_least((geo_radians(b->longitude) - geo_radians(a->longitude)) / 2);
+    const double half_chord = metres * (margin / (2 * GEO_EARTH_RADIUS_M));
+    return u * u + cosine_at_least(latitude_a) * cosine_at_least(latitude_b) * v * v >
+           half_chord * half_chord;
+}
+
 double geo_unit_metres(struct slice unit)
 {
     static const struct {

@@ -53,6 +53,9 @@ void geo_hash_of(const struct geo_point *point, char ret_hash[GEO_HASH_SIZE]);
 /* Returns the distance in metres on a sphere. */
 double geo_distance(const struct geo_point *a, const struct geo_point *b);
 
+/* A quick test. If it returns true, geo_distance is above `metres`; otherwise it may still be. */
+bool geo_is_clearly_farther(const struct geo_point *a, const struct geo_point *b, double metres);
+
 /* Returns the metres of the unit M, KM, FT or MI, ignoring case, or 0 for any other word. */
 double geo_unit_metres(struct slice unit);
 
