@@ -46,6 +46,7 @@ scripts_sources = files(
     'state/lua/lua_redis.c',
     'state/lua/lua_reply.c',
     'state/lua/lua_run.c',
+    'state/lua/lua_sort.c',
     'state/lua/lua_struct.c',
     'state/lua/lua_variables.c',
     'state/lua/pattern.c',

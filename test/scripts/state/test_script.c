@@ -1059,6 +1059,27 @@ static void the_least_recently_used_script_leaves_the_cache(void **state)
     script_cache_clear(&scripts);
 }
 
+static void sorting_without_a_comparator_gives_the_order_of_less_than(void **state)
+{
+    static const char program[] =
+        "for count = 0, 2000, 250 do for kind = 1, 2 do "
+        "  local plain, compared = {}, {} "
+        "  for i = 1, count do "
+        "    local n = math.random(-500, 500) "
+        "    plain[i] = kind == 1 and n / 4 or string.char(n % 3, n % 256):rep(n % 4) "
+        "    compared[i] = plain[i] "
+        "  end "
+        "  table.sort(plain) "
+        "  table.sort(compared, function(a, b) return a < b end) "
+        "  for i = 1, count do assert(plain[i] == compared[i]) end "
+        "end end "
+        "return pcall(table.sort, {1, 'a', 2}) and 1 or 0";
+    struct world *world = *state;
+    begin_round(world);
+    assert_string_equal(eval(world, program, "0"), ":0\r\n");
+    end_round(world);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
@@ -1102,6 +1123,7 @@ int main(void)
         TEST(incomplete_script_requests_are_malformed),
         cmocka_unit_test(cached_scripts_are_found_by_their_digest),
         cmocka_unit_test(the_least_recently_used_script_leaves_the_cache),
+        TEST(sorting_without_a_comparator_gives_the_order_of_less_than),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

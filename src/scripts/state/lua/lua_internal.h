@@ -65,6 +65,9 @@ void run_count_steps(lua_State *lua);
  * not return. */
 void run_spend(lua_State *lua, uint64_t steps);
 
+/* Sorts the table at stack index 1, or returns false if Lua's own function must do that. */
+bool sort_plain_array(lua_State *lua);
+
 /* As run_spend, but returns false instead of raising an error. */
 bool run_continues(lua_State *lua, uint64_t steps);
 

@@ -108,6 +108,9 @@ static int less(lua_State *lua)
 static int sort(lua_State *lua)
 {
     if (lua_istable(lua, 1) && lua_isnoneornil(lua, 2)) {
+        if (sort_plain_array(lua)) {
+            return 0;
+        }
         lua_settop(lua, 1);
         lua_pushcfunction(lua, less);
         return call_original(lua);
