@@ -156,3 +156,10 @@ void tls_explain_refusal(X509_STORE_CTX *check, const char *name, char text[TLS_
         break;
     }
 }
+
+void tls_clear_errors(void)
+{
+    if (ERR_peek_error() != 0) {
+        ERR_clear_error();
+    }
+}

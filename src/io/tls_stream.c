@@ -117,7 +117,7 @@ static void fail(struct tls_stream *tls)
 
 static void shake_hands(struct tls_stream *tls)
 {
-    ERR_clear_error();
+    tls_clear_errors();
     const int result = SSL_do_handshake(tls->session);
     if (result == 1) {
         tls->facts.is_ready = true;
@@ -177,7 +177,7 @@ static void encrypt_record(struct tls_stream *tls)
         bytes = together;
     }
     size = size < SEND_SIZE ? size : SEND_SIZE;
-    ERR_clear_error();
+    tls_clear_errors();
     if (SSL_write(tls->session, bytes, (int)size) != (int)size) {
         fail(tls);
         return;
@@ -294,12 +294,17 @@ static void tls_send_start(struct io_stream *stream, struct io_send *send)
 
 /* ---- receiving ---- */
 
+static bool has_input(const struct tls_stream *tls)
+{
+    return tls->unread.size > 0 || tls->below_ended || SSL_has_pending(tls->session) == 1;
+}
+
 /* Returns how many bytes were decrypted. 0: the rest of a record is missing, or has_ended. */
 static size_t decrypt(struct tls_stream *tls, uint8_t plain[RECORD_SIZE])
 {
     size_t size = 0;
-    while (size < RECORD_SIZE && !tls->has_ended) {
-        ERR_clear_error();
+    while (size < RECORD_SIZE && !tls->has_ended && has_input(tls)) {
+        tls_clear_errors();
         const int result = SSL_read(tls->session, plain + size, (int)(RECORD_SIZE - size));
         if (result > 0) {
             size += (size_t)result;
@@ -463,7 +468,7 @@ static void tls_stream_close(struct io_stream *stream, struct io_close *close)
     struct tls_stream *tls = stream->tls;
     CHECK(!tls->is_closing);
     if (tls->facts.is_ready && !tls->has_failed && !tls->below_ended && tls->send == NULL) {
-        ERR_clear_error();
+        tls_clear_errors();
         (void)SSL_shutdown(tls->session);
         send_more(tls);
     }

@@ -52,6 +52,9 @@ void tls_facts_read_peer(struct tls_facts *facts, const SSL *session);
 /* Writes the cause of a failed handshake to `text`, unless the check of the certificate has already
  * written a better one. Empties OpenSSL's queue of errors. */
 void tls_explain_failure(const SSL *session, uint64_t now_ms, char text[TLS_ERROR_SIZE]);
+
+/* SSL_get_error needs an empty error queue. This is much faster than ERR_clear_error if it is. */
+void tls_clear_errors(void);
 /* Writes why the other side's certificate was refused. `name` is the expected host name, or "". */
 void tls_explain_refusal(X509_STORE_CTX *check, const char *name, char text[TLS_ERROR_SIZE]);
 

@@ -266,6 +266,9 @@ static void put_batch(struct client_connection *connection, struct writing *writ
     redis->active_us = io_now_us(front->io);
     HOOKS_CALL(front, before_replies, answered)
     struct buf *out = send_buffer_begin(&connection->out);
+    if (writing->replies.reader.left > LARGE_REPLY_SIZE && writing->replies.alone == NULL) {
+        (void)buf_reserve(out, writing->replies.reader.left); /* Growing would copy the replies. */
+    }
     const bool is_redis_8 = view_is_redis_8(front->node);
     bool is_stream_silent = false;
     for (size_t i = 0; i < answered->count; i += 1 + answered->requests[i].queued_count) {
