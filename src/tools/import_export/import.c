@@ -108,6 +108,7 @@ static struct slice read_piece(struct rdb_input *input)
     import_renew(keys);
     bool is_interrupted = interrupt_pending();
     while (!is_interrupted && poll(&file, 1, INPUT_WAIT_MS) == 0) {
+        (void)import_flush(keys);
         import_renew(keys);
         (void)kvapp_client_run(keys->client, 0);
         is_interrupted = import_is_interrupted(keys);
@@ -183,7 +184,7 @@ static void on_left_out(struct import_keys *keys, enum import_result result,
                         const struct rdb_key *key, const char *detail)
 {
     char reason[LOSS_REASON_SIZE];
-    if (reasons[result] != NULL) {
+    if (result != IMPORT_FAILED && reasons[result] != NULL) {
         (void)snprintf(reason, sizeof reason, reasons[result], detail);
         (void)losses_add(keys->losses, LOSS_KEY, key->name, "in database %u, it %s", key->database,
                          reason);

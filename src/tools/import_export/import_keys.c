@@ -5,7 +5,6 @@
 #include "config/program/clock.h"
 #include "config/program/interrupt.h"
 #include "store/commands/call.h"
-#include "store/encoding/reply_value.h"
 #include "tools/import_export/fingerprint.h"
 #include "types/json/equality.h"
 #include "types/rdb/module.h"
@@ -57,93 +56,9 @@ struct importing {
     enum import_result result; /* With any other than IMPORT_DONE, the rest is only read. */
 };
 
-/* ---- existing keys ---- */
-
-/* Compares the keys that an import leaves unchanged with those of the file. An equal key is no
- * loss, so an interrupted import succeeds when it is run again. */
-
-struct existing_key {
-    struct import_keys *keys;
-    struct buf arguments; /* of DUMP: the sized name */
-    unsigned database;
-    uint64_t expires_ms;
-    struct hashing hashing;
-    unsigned reads_left;
-    const char *problem; /* NULL: none so far */
-};
-
-static const char differs[] = "exists with another value or TTL";
-static const char is_unreadable[] = "exists, and cannot be compared with DUMP";
-
-static struct slice name_of(const struct existing_key *key)
-{
-    struct reader arguments = reader_of(buf_slice(&key->arguments));
-    return reader_sized(&arguments);
-}
-
-static void end_read(struct existing_key *key, const char *problem)
-{
-    struct import_keys *keys = key->keys;
-    key->problem = problem != NULL ? problem : key->problem;
-    keys->answers++;
-    keys->in_flight--;
-    if (--key->reads_left > 0) {
-        return;
-    }
-    if (key->problem != NULL) {
-        (void)losses_add(keys->losses, LOSS_KEY, name_of(key),
-                         "in database %u, it %s; --replace overwrites it", key->database,
-                         key->problem);
-    }
-    buf_done(&key->arguments);
-    free(key);
-}
-
-static void on_stat(void *context, const struct kvapp_reply *reply)
-{
-    struct existing_key *key = context;
-    struct key_stat stat;
-    const bool is_read =
-        reply->status == 0 && key_stat_decode(slice_of(reply->data, reply->size), &stat) == 0;
-    end_read(key, !is_read ? is_unreadable : stat.expires_ms != key->expires_ms ? differs : NULL);
-}
-
-static void on_dump(void *context, const struct kvapp_reply *reply)
-{
-    struct existing_key *key = context;
-    struct reader reader = reader_of(slice_of(reply->data, reply->size));
-    struct reply_value value;
-    uint64_t fingerprint;
-    const bool is_read = reply->status == 0 && reply_value_next(&reader, &value) &&
-                         value.kind == VALUE_BYTES &&
-                         fingerprint_of_dump(value.bytes, key->hashing.now_ms, &fingerprint);
-    end_read(key, !is_read ? is_unreadable : fingerprint != key->hashing.sum ? differs : NULL);
-}
-
-/* Reads the cluster's key without waiting, and adds it to keys->losses if it differs from the
- * file's, whose value `hashing` has summed. import_finish waits for that. */
-static void import_compare_existing(struct import_keys *keys, const struct rdb_key *key,
-                                    const struct hashing *hashing)
-{
-    struct existing_key *existing = memory_new(1, sizeof *existing);
-    *existing = (struct existing_key){.keys = keys,
-                                      .database = key->database,
-                                      .expires_ms = key->expires_ms,
-                                      .hashing = *hashing,
-                                      .reads_left = 2};
-    buf_put_sized(&existing->arguments, key->name);
-    const uint8_t database = (uint8_t)key->database;
-    const struct command stat = command_read_key(database, name_of(existing), false);
-    const struct command dump = command_call(command_row_named(slice_of_string("dump")), database,
-                                             buf_slice(&existing->arguments));
-    keys->in_flight += existing->reads_left;
-    (void)client_submit_read(keys->client, &stat, KVAPP_READS_DEFAULT, on_stat, existing);
-    (void)client_submit_read(keys->client, &dump, KVAPP_READS_DEFAULT, on_dump, existing);
-}
-
 /* ---- answers ---- */
 
-static void count(struct import_keys *keys, enum import_result result, enum rdb_kind kind)
+void import_count(struct import_keys *keys, enum import_result result, enum rdb_kind kind)
 {
     if (result != IMPORT_FAILED) {
         keys->counts[result]++;
@@ -161,7 +76,7 @@ static void on_reply(void *context, const struct kvapp_reply *reply)
                                       : reply->status != 0 ? IMPORT_EXISTS
                                       : reply->count == 2  ? IMPORT_DONE
                                                            : IMPORT_REFUSED;
-    count(keys, result, slot->key.kind);
+    import_count(keys, result, slot->key.kind);
     if (result == IMPORT_EXISTS && keys->losses != NULL) {
         struct hashing hashing = {.kind = slot->key.kind, .now_ms = clock_wall_ms()};
         fingerprint_add_load(&hashing, buf_slice(&slot->arguments));
@@ -212,27 +127,37 @@ static bool wait_for(struct import_keys *keys, size_t count_max, size_t bytes_ma
     return !keys->has_failed;
 }
 
-static struct command call_of(struct slice arguments, unsigned database)
+struct command import_load_command(struct slice arguments, unsigned database)
 {
     struct command load = command_call(call_row(LOAD_NUMBER), (uint8_t)database, arguments);
     load.number = call_number(call_row(LOAD_NUMBER), reader_of(arguments), 0);
     return load;
 }
 
-/* Begins a batch whose next `count` commands need the expected revision. */
-static void put_guard(const struct import_keys *keys, const struct rdb_key *key, int64_t count,
-                      struct buf *commands)
+void import_put_guard(const struct import_load *load, int64_t count, struct buf *commands)
 {
-    struct command guard = command_guard(key->name, keys->expected_revision, count);
-    guard.database = (uint8_t)key->database;
-    guard.last = (int64_t)keys->seen_revision;
+    struct command guard = command_guard(load->key.name, load->expected_revision, count);
+    guard.database = (uint8_t)load->key.database;
+    guard.last = (int64_t)load->seen_revision;
     command_encode_into_batch(&guard, commands);
 }
 
-/* Sends a call without waiting for its answer. Takes the arguments out of `load`. */
-static bool submit(struct import_keys *keys, struct load_arguments *load, const struct rdb_key *key)
+static struct import_load load_of(const struct importing *importing)
 {
-    if (!wait_for(keys, IN_FLIGHT_KEYS_MAX - 1, IN_FLIGHT_BYTES_MAX)) {
+    return (struct import_load){.key = *importing->key,
+                                .arguments = buf_slice(&importing->load.arguments),
+                                .expected_revision = importing->keys->expected_revision,
+                                .seen_revision = importing->keys->seen_revision};
+}
+
+bool import_wait_for_room(struct import_keys *keys)
+{
+    return wait_for(keys, IN_FLIGHT_KEYS_MAX - 1, IN_FLIGHT_BYTES_MAX);
+}
+
+bool import_submit(struct import_keys *keys, const struct import_load *load)
+{
+    if (!import_wait_for_room(keys)) {
         return false;
     }
     struct import_slot *slot = keys->free;
@@ -242,14 +167,12 @@ static bool submit(struct import_keys *keys, struct load_arguments *load, const 
     } else {
         keys->free = slot->next;
     }
-    const struct buf empty = slot->arguments;
-    slot->arguments = load->arguments;
-    load->arguments = empty;
-    slot->key = *key;
+    buf_append_slice(&slot->arguments, load->arguments);
+    slot->key = load->key;
     slot->key.name.data = slot->arguments.data + sizeof(uint32_t);
-    struct command call = call_of(buf_slice(&slot->arguments), key->database);
-    if (import_has_guard(keys)) {
-        put_guard(keys, key, 1, &slot->guarded);
+    struct command call = import_load_command(buf_slice(&slot->arguments), load->key.database);
+    if (load->expected_revision != 0 || load->seen_revision != 0) {
+        import_put_guard(load, 1, &slot->guarded);
         command_encode_into_batch(&call, &slot->guarded);
         call = command_batch(buf_slice(&slot->guarded), true);
     }
@@ -337,7 +260,7 @@ void import_renew(struct import_keys *keys)
 static void send_call(struct importing *importing)
 {
     const struct command load =
-        call_of(buf_slice(&importing->load.arguments), importing->key->database);
+        import_load_command(buf_slice(&importing->load.arguments), importing->key->database);
     struct kvapp_reply reply;
     (void)import_send(importing->keys, &load, &reply);
     importing->result = import_result_of(importing->keys, &reply);
@@ -388,7 +311,8 @@ static bool end_large(struct importing *importing)
     struct kvapp_reply reply;
     const bool is_guarded = import_has_guard(keys);
     if (is_guarded) {
-        put_guard(keys, key, 2, &commands);
+        const struct import_load load = load_of(importing);
+        import_put_guard(&load, 2, &commands);
     }
     command_encode_into_batch(&expire, &commands);
     command_encode_into_batch(&rename, &commands);
@@ -496,7 +420,8 @@ static bool end_value(struct importing *importing)
             return false;
         }
     } else if (importing->unfinished.size == 0 && load->arguments.size <= VALUE_SIZE_MAX) {
-        return submit(keys, load, importing->key);
+        const struct import_load small = load_of(importing);
+        return import_queue(keys, &small);
     } else if (importing->unfinished.size == 0 && !import_has_guard(keys)) {
         send_call(importing); /* It may need an upload. */
         if (keys->has_failed) {
@@ -505,7 +430,7 @@ static bool end_value(struct importing *importing)
     } else if (!send_part(load) || (importing->result == IMPORT_DONE && !end_large(importing))) {
         return false;
     }
-    count(keys, importing->result, load->kind);
+    import_count(keys, importing->result, load->kind);
     if (importing->result == IMPORT_EXISTS && keys->losses != NULL) {
         if (importing->unfinished.size == 0) {
             fingerprint_add_load(&importing->hashing, buf_slice(&load->arguments));
@@ -565,13 +490,16 @@ bool import_key(struct import_keys *keys, struct rdb_input *input, const struct 
 
 bool import_finish(struct import_keys *keys)
 {
-    if (wait_for(keys, 0, 0)) {
-        return true;
+    while (import_flush(keys) && wait_for(keys, 0, 0)) {
+        if (keys->retries.size == 0) {
+            return true;
+        }
     }
     const uint64_t until_ns = clock_now_ns() + LAST_ANSWERS_NS;
     while (keys->in_flight > 0 && clock_now_ns() < until_ns) {
         (void)kvapp_client_run(keys->client, WAIT_MS);
     }
+    (void)import_flush(keys); /* reports the keys of failed batches */
     keys->answers_missing = keys->answers_missing || keys->in_flight > 0;
     return false;
 }
@@ -579,6 +507,8 @@ bool import_finish(struct import_keys *keys)
 void import_keys_done(struct import_keys *keys)
 {
     buf_done(&keys->left_behind);
+    buf_done(&keys->window);
+    buf_done(&keys->retries);
     while (keys->free != NULL) {
         struct import_slot *slot = keys->free;
         keys->free = slot->next;

@@ -1,11 +1,11 @@
 /*
  * Sends the keys of a file to the cluster, pipelined, and counts the results.
  *
- * Each key is sent as a KV.LOAD call (types/dump/load.h) in the client's session, so it is
- * created exactly once, even across a failover. A value that is too large for one call is assembled
- * under a temporary key and then renamed, so no client sees a partial value. The temporary key is
- * deleted if the value stays incomplete. If the import is killed or the cluster does not reply,
- * that key expires a few seconds after the request timeout.
+ * Each key is sent as a KV.LOAD call (types/dump/load.h), small ones in batches, in the client's
+ * session, so it is created exactly once, even across a failover. A value that is too large for one
+ * call is assembled under a temporary key and then renamed, so no client sees a partial value. The
+ * temporary key is deleted if the value stays incomplete. If the import is killed or the cluster
+ * does not reply, that key expires a few seconds after the request timeout.
  */
 #ifndef TOOLS_IMPORT_EXPORT_IMPORT_KEYS_H
 #define TOOLS_IMPORT_EXPORT_IMPORT_KEYS_H
@@ -32,12 +32,22 @@ enum import_result {
     IMPORT_FAILED = IMPORT_RESULTS, /* is not counted: keys->error says why */
 };
 
+/* The KV.LOAD call of a key that needs only one, and its conditions: see struct import_keys. */
+struct import_load {
+    struct rdb_key key;
+    struct slice arguments;
+    uint64_t expected_revision;
+    uint64_t seen_revision;
+};
+
+struct hashing;
 struct import_slot;
 struct importing;
 
 struct import_keys {
     struct kvapp_client *client;
     bool replaces;
+    bool is_sorted; /* Keys come in their order, so only one batch is collected. */
     /* If not 0, the next key is written only if the existing key has this modify revision, and
      * otherwise counts as IMPORT_EXISTS. */
     uint64_t expected_revision;
@@ -49,7 +59,8 @@ struct import_keys {
     uint64_t counts[IMPORT_RESULTS];
     uint64_t kinds[RDB_KINDS]; /* how many keys of each type were imported */
     struct losses *losses;     /* gets rounded numbers, and existing keys that differ; or NULL */
-    /* Called for each skipped key. `detail` is its size, its type or the cluster's error. */
+    /* Called for each skipped key. `detail` is its size, its type or the cluster's error. With
+     * IMPORT_FAILED, the key was collected and never sent. */
     void (*left_out)(struct import_keys *keys, enum import_result result, const struct rdb_key *key,
                      const char *detail);
     /* Called several times per second while waiting for the cluster. */
@@ -57,7 +68,13 @@ struct import_keys {
 
     uint32_t shard_count; /* 0: The cluster has no shards. */
 
-    /* Requests in flight. */
+    /* Keys that are not sent yet: import_batches.c. */
+    struct buf window;
+    size_t window_count;
+    struct buf retries;
+    size_t singles_left; /* to send before the next batch */
+
+    /* Requests in flight. A batch counts once for each key. */
     struct import_slot *free; /* unused slots */
     size_t in_flight;
     size_t bytes_in_flight;
@@ -105,6 +122,35 @@ bool import_is_interrupted(struct import_keys *keys);
 bool import_gives_up(void *keys);
 
 void import_keys_done(struct import_keys *keys);
+
+/* ---- for import_batches.c ---- */
+
+/* These two return false after an error. The second sends the call without waiting for its reply.
+ */
+bool import_wait_for_room(struct import_keys *keys);
+bool import_submit(struct import_keys *keys, const struct import_load *load);
+
+struct command import_load_command(struct slice arguments, unsigned database);
+
+/* Appends a guard that skips the next `count` commands unless the conditions hold. */
+void import_put_guard(const struct import_load *load, int64_t count, struct buf *commands);
+
+void import_count(struct import_keys *keys, enum import_result result, enum rdb_kind kind);
+
+/* ---- import_batches.c ---- */
+
+/* Collects the call for a batch, or sends it. Returns false after an error. */
+bool import_queue(struct import_keys *keys, const struct import_load *load);
+
+/* Sends what has been collected, without waiting for the replies. Returns false after an error. */
+bool import_flush(struct import_keys *keys);
+
+/* ---- import_existing.c ---- */
+
+/* Reads the cluster's key without waiting, and adds it to keys->losses if it differs from the
+ * file's, whose value `hashing` has summed. import_finish waits for that. */
+void import_compare_existing(struct import_keys *keys, const struct rdb_key *key,
+                             const struct hashing *hashing);
 
 /* ---- import_requests.c ---- */
 

@@ -109,7 +109,7 @@ static bool send_deletes(struct redis_writer *writer)
 bool redis_writer_flush(struct redis_writer *writer)
 {
     struct import_keys *keys = &writer->keys;
-    if (keys->in_flight > 0) {
+    if (keys->in_flight + keys->window_count + keys->retries.size > 0) {
         (void)import_finish(keys);
     }
     const uint64_t until_ns = clock_now_ns() + LAST_REPLIES_MS * 1000000ULL;
@@ -117,6 +117,7 @@ bool redis_writer_flush(struct redis_writer *writer)
     while (keys->in_flight > 0 && clock_now_ns() < until_ns) {
         (void)kvapp_client_run(keys->client, WAIT_MS);
     }
+    (void)import_flush(keys); /* reports the keys of batches that have failed meanwhile */
     const bool is_imported = check_import(writer);
     return send_deletes(writer) && is_imported;
 }
@@ -264,8 +265,8 @@ static bool write_index(struct redis_writer *writer, const struct planned_key *k
  * error or Ctrl-C. */
 static bool wants_patch(const struct redis_writer *writer, const struct planned_key *key)
 {
-    const bool can_import = !writer->keys.has_failed && !interrupt_pending();
-    return (key->note.attempts % 2 == 1 || (key->note.has_own && !can_import)) &&
+    return (key->note.attempts % 2 == 1 ||
+            (key->note.has_own && (writer->keys.has_failed || interrupt_pending()))) &&
            patch_is_possible(key->intended, key->present);
 }
 
@@ -308,6 +309,7 @@ struct redis_writer *redis_writer_new(struct key_writer *base)
     writer->base = base;
     writer->keys = (struct import_keys){.client = base->client,
                                         .replaces = base->plan->replaces,
+                                        .is_sorted = true,
                                         .timeout_ms = base->timeout_ms,
                                         .left_out = on_left_out,
                                         .waiting = note_session};

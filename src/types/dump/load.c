@@ -132,6 +132,16 @@ static bool are_elements_sound(const struct load *load)
     return count > 0 && count % form->width == 0 && (!form->is_single || count == 1);
 }
 
+bool load_is_infallible(struct reader arguments)
+{
+    struct load load = {0};
+    load.form = read_form(&arguments, &load.type);
+    (void)reader_sized(&arguments); /* the expiry */
+    load.elements = arguments;
+    return load.form != NULL && (load.form->add != NULL || load.type == TYPE_STRING) &&
+           load.form->prepare == NULL && are_elements_sound(&load);
+}
+
 static bool parse(struct store *store, struct reader *arguments, struct load *ret_load)
 {
     const bool is_too_new = !store->is_newest && load_has_producers(*arguments);

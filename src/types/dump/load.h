@@ -31,6 +31,9 @@ extern const struct load_hooks load_hooks;
  * second number. */
 bool load_has_producers(struct reader arguments);
 
+/* Whether the elements of a call with these arguments cannot cause an error. */
+bool load_is_infallible(struct reader arguments);
+
 /* Whether a call with these arguments has the mode MORE. */
 bool load_is_continuation(struct reader arguments);
 

@@ -511,6 +511,27 @@ def an_existing_key_is_a_loss_only_if_it_differs(env: Environment) -> None:
     expect_equal((done.returncode, named), (1, ["key%200", "key%201", "large", "visits"]))
 
 
+@case(timeout=60)
+def keys_are_batched_and_each_has_its_own_result(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    address = cluster.client_addresses[0]
+    count = 20_000
+    resp.ask(address, "SET", "key 5000", "other")
+    twice = b"\0" + string_of(b"key 7") + string_of(b"second")
+    file = BEGIN + strings(0, count) + twice + END
+    done = transfer(env, cluster, "import", "-", stdin=file)
+    named = sorted(re.findall("Not copied whole: key:(.*?): ", done.stderr.decode()))
+    expect_equal((imported(done.stdout), named), ((count - 1, False), ["key%205000", "key%207"]))
+    expect_equal(resp.ask(address, "MGET", "key 5000", "key 5001", "key 7"),
+                 [b"other", b"v" * 40, b"v" * 40])
+    before = cluster.wait_leader().status().commit_index
+    done = transfer(env, cluster, "import", "--replace", "-", stdin=file)
+    expect_equal(imported(done.stdout), (count + 1, False))
+    expect_equal(resp.ask(address, "MGET", "key 5000", "key 7"), [b"v" * 40, b"second"])
+    entries = cluster.wait_leader().status().commit_index - before
+    expect(entries < count / 50, "log entries", entries)
+
+
 @case()
 def an_import_says_that_it_waits_for_a_cluster_without_a_majority(env):
     cluster = env.cluster()
