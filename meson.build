@@ -25,6 +25,12 @@ add_project_arguments(
     language: 'c',
 )
 
+# The training run (deploy/train.py) leaves out most commands. They must not be optimized for size.
+if get_option('b_pgo') == 'use'
+    add_project_arguments('-fprofile-partial-training', '-Wno-missing-profile', language: 'c')
+    add_project_link_arguments('-fprofile-partial-training', language: 'c')
+endif
+
 inc = include_directories('include', 'src')
 
 # Whether the program must need no shared libraries, see `./dev static`.

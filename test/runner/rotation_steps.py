@@ -24,7 +24,7 @@ SEEDS_PER_RUN = 10**6
 ESTIMATES_S = {
     "tests": 450, "soak": SOAK_S, "soak_known_failures": 30, "simulator": SIMULATOR_S,
     "simulator_tiny": 600, "analysis": 200, "warnings": 600, "mutations": 550, "coverage": 450,
-    "races": 500, "scale": SCALE_S, "fuzz": FUZZ_S, "static": 450, "accept": 300,
+    "races": 500, "scale": SCALE_S, "fuzz": FUZZ_S, "static": 700, "accept": 300,
     "accept_arm64": 1200, "accept_backlogs": 5200, "accept_cache": 1200, "accept_cgroup2": 2300,
     "accept_etcd_suites": 1000, "accept_rewind": 1600, "accept_witness_outage": 2900,
 }
@@ -127,7 +127,8 @@ def steps_by_kind(seed: int) -> list[Step]:
              | matching("test/io/*", "*/test_vector_index.c", "test/tidy/races.txt")),
         Step("scale", "scale --budget %d" % SCALE_S, partial(end_to_end, "test/scale/at_scale.py")),
         *(Step("static_" + processor, "static " + processor,
-               lambda: product() | {"deploy/static.sh"}) for processor in ("x86_64", "aarch64")),
+               lambda: product() | {"deploy/static.sh", "deploy/train.py"})
+          for processor in ("x86_64", "aarch64")),
     ]
 
 
