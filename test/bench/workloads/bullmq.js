@@ -3,14 +3,18 @@
 //     node bullmq.js HOST:PORT JOBS        adds all jobs, then runs them; prints jobs per second
 //     node bullmq.js HOST:PORT JOBS RATE   adds RATE jobs per second while the worker runs; prints
 //                                          the seconds from each job's due time to its completion
+//
+// TLS_CA names the file of a CA, and turns on TLS.
 'use strict';
+const {readFileSync} = require('node:fs');
 const {setTimeout: sleep} = require('node:timers/promises');
 const {Queue, Worker} = require('bullmq');
 
 const CONCURRENCY = 50;
 const BODY = 'x'.repeat(500);
 const [host, port] = process.argv[2].split(':');
-const connection = {host, port: Number(port)};
+const tls = process.env.TLS_CA ? {ca: readFileSync(process.env.TLS_CA)} : undefined;
+const connection = {host, port: Number(port), tls};
 const jobs = Number(process.argv[3]);
 const queue = new Queue('bench', {connection});
 

@@ -1,7 +1,8 @@
 """
 Compares three kvapp servers with a Valkey or Redis primary and two replicas, all with appendfsync
-always. It measures throughput and the leader's CPU time, and then latency at half of each system's
-throughput while all its servers write snapshots. The systems take turns; figures are medians.
+always and TLS. It measures throughput and the leader's CPU time, and then latency at half of each
+system's throughput while all its servers write snapshots. The systems take turns; figures are
+medians.
 """
 
 import argparse
@@ -21,8 +22,9 @@ import bars
 import cluster as library
 import npm
 import resp
+from certificates import Authority
 from loads import BALLAST, HERE, LOADS, TIMEOUT_S, UNPIPELINED, Jobs, Load
-from systems import PRODUCTION, Kvapp, Peer, System, configure, cpu_seconds
+from systems import PRODUCTION, Kvapp, Peer, System, configure, cpu_seconds, tls_arguments
 
 
 @dataclasses.dataclass
@@ -40,13 +42,14 @@ def flush(system: System) -> None:
         connection.ask("FLUSHALL")
 
 
-def measure_throughput(system: System, load: Load, results: Results) -> None:
+def measure_throughput(system: System, load: Load, results: Results, authority: str = "") -> None:
     flush(system)
     if load.setup:
         load.setup.throughput(system.address)
         system.settle()
     before = cpu_seconds(system)
-    results.rate.append(load.throughput(system.address))
+    address = system.tls_address if authority else system.address
+    results.rate.append(load.throughput(address, authority))
     system.settle()
     results.cpu_us.append((cpu_seconds(system) - before) * 1e6 / load.count)
 
@@ -63,11 +66,12 @@ def measure_latency(system: System, load: Load, seconds: float, results: Results
     results.p999_ms.append(quantiles[998] * 1000)
 
 
-def measure(systems: list[System], load: Load, options: argparse.Namespace) -> list[Results]:
+def measure(systems: list[System], load: Load, options: argparse.Namespace,
+            authority: str) -> list[Results]:
     found = [Results() for _ in systems]
     for _ in range(options.rounds):
         for system, results in zip(systems, found):
-            measure_throughput(system, load, results)
+            measure_throughput(system, load, results, authority)
     if load in UNPIPELINED.values() or options.latency_rounds < 1:
         return found
     for system in systems:
@@ -129,6 +133,8 @@ def parse() -> argparse.Namespace:
                         help="of each latency round (default: 3)")
     parser.add_argument("--production", action="store_true",
                         help="set a memory limit, volatile-lru and notifications of expired keys")
+    parser.add_argument("--plaintext", action="store_true",
+                        help="no TLS; the clients that measure latency never use it")
     parser.add_argument("--chart", metavar="FILE", help="write an SVG chart of the ratios")
     options = parser.parse_args()
     if shutil.which(options.peer) is None:
@@ -145,13 +151,15 @@ def main() -> None:
             load.node_path = npm.packages(types.SimpleNamespace(binary=binary), HERE)
     found = {}
     with library.place_for_benchmarks() as (folder, ports), contextlib.ExitStack() as stack:
-        peer = Peer(stack, options.peer, folder, ports)
-        systems: list[System] = [Kvapp(stack, binary, folder, ports), peer]
+        authority = None if options.plaintext else Authority(folder)
+        peer = Peer(stack, options.peer, folder, ports, authority=authority)
+        arguments = tls_arguments(authority) if authority else []
+        systems: list[System] = [Kvapp(stack, binary, folder, ports, arguments), peer]
         for system in systems if options.production else ():
             configure(system, PRODUCTION)
         for number, load in enumerate(loads, 1):
             print(f"{number} of {len(loads)}: {load.title}", flush=True)
-            found[load.title] = measure(systems, load, options)
+            found[load.title] = measure(systems, load, options, authority.path if authority else "")
     report(peer.name, found)
     if options.chart:
         with open(options.chart, "w", encoding="utf-8") as file:

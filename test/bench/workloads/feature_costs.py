@@ -19,7 +19,7 @@ import resp
 from certificates import Authority
 from compare import Results, measure_throughput, positive, print_row, ratio
 from loads import LOADS
-from systems import PRODUCTION, Kvapp, configure, info
+from systems import PRODUCTION, Kvapp, configure, info, tls_arguments
 from tap import expect_equal, wait_until
 
 MEASURED = [LOADS["set"], LOADS["limiter"]]
@@ -67,8 +67,7 @@ class Trial:
     def tls(self) -> Kvapp:
         authority = Authority(self.folder)
         self.client_options = ["--tls", "--cacert", authority.path]
-        return self.plain(arguments=["--tls", "allow", "--tls-cert", authority.sign("server"),
-                                     "--tls-ca", authority.path])
+        return self.plain(arguments=tls_arguments(authority))
 
     def _spawn(self, *words: str) -> None:
         process = self.stack.enter_context(subprocess.Popen(

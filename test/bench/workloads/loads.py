@@ -45,11 +45,12 @@ class Command:
     options: Sequence[Any] = ()  # of redis-benchmark
     setup: Command | None = None  # stores the keys that this command reads
 
-    def throughput(self, address: str) -> float:
-        """Returns operations per second."""
+    def throughput(self, address: str, authority: str = "") -> float:
+        """Returns operations per second. With the file of a CA, the client uses TLS."""
         host, port = address.split(":")
+        tls = ["--tls", "--cacert", authority] if authority else []
         report = run(["redis-benchmark", "-h", host, "-p", port, "-c", CONNECTIONS, "--csv",
-                      "-n", self.count, "-P", self.pipeline, "-r", self.keys, *self.options,
+                      "-n", self.count, "-P", self.pipeline, "-r", self.keys, *tls, *self.options,
                       *self.words])
         return float(list(csv.DictReader(report.splitlines()))[-1]["rps"])
 
@@ -118,15 +119,15 @@ class Jobs:
     node_path: str = ""
     setup = None
 
-    def throughput(self, address: str) -> float:
-        return self.bullmq(address, self.count)
+    def throughput(self, address: str, authority: str = "") -> float:
+        return self.bullmq(address, self.count, authority=authority)
 
     def latencies(self, address: str, rate: float, seconds: float) -> list[float]:
         return self.bullmq(address, int(rate * seconds), rate)
 
-    def bullmq(self, *arguments: Any) -> Any:
+    def bullmq(self, *arguments: Any, authority: str = "") -> Any:
         return json.loads(run(["node", os.path.join(HERE, "bullmq.js"), *arguments],
-                              env={**os.environ, "NODE_PATH": self.node_path}))
+                              env={**os.environ, "NODE_PATH": self.node_path, "TLS_CA": authority}))
 
 
 # Allows 100 calls per second for each key, in a sliding window.

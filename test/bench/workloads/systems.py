@@ -8,6 +8,7 @@ from collections.abc import Sequence
 
 import cluster as library
 import resp
+from certificates import Authority
 from loads import TIMEOUT_S, run
 from sharded_cluster import SLOTS, slot_of
 from tap import expect_equal, wait_until
@@ -19,6 +20,11 @@ PRODUCTION = {"maxmemory": "4gb", "maxmemory-policy": "volatile-lru",
 
 def key_in(slots: range) -> str:
     return next(key for key in (f"own{i}" for i in itertools.count()) if slot_of(key) in slots)
+
+
+def tls_arguments(authority: Authority) -> list[str]:
+    """For kvapp servers that replicate with TLS, and accept clients with and without it."""
+    return ["--tls", "allow", "--tls-cert", authority.sign("server"), "--tls-ca", authority.path]
 
 
 class Kvapp:
@@ -35,6 +41,7 @@ class Kvapp:
         self.cluster.start()
         leader = self.cluster.wait_leader()
         self.address, self.pid = leader.client_address, leader.process.pid
+        self.tls_address = self.address
 
     def settle(self) -> None:
         """Waits for the followers, so that their work does not slow down the other system."""
@@ -50,9 +57,14 @@ class Peer:
     """A Valkey or Redis primary with two replicas, for which it does not wait."""
 
     def __init__(self, stack: contextlib.ExitStack, binary: str, folder: str,
-                 ports: library.Ports, slots: range | None = None) -> None:
-        """With `slots`, the servers are one shard of a Redis Cluster."""
+                 ports: library.Ports, slots: range | None = None,
+                 authority: Authority | None = None) -> None:
+        """
+        With `slots`, the servers are one shard of a Redis Cluster. With an `authority`, they
+        replicate with TLS, and the primary accepts it at `tls_address`.
+        """
         self.addresses: list[str] = []
+        self.tls_address = ""
         processes = []
         for port in ports.take(), ports.take(), ports.take():
             directory = os.path.join(folder, f"peer-{port}")
@@ -63,7 +75,13 @@ class Peer:
             if slots:
                 words += ["--cluster-enabled", "yes", "--cluster-port", str(ports.take())]
             elif self.addresses:
-                words += ["--replicaof", *self.addresses[0].split(":")]
+                words += ["--replicaof", *(self.tls_address or self.addresses[0]).split(":")]
+            if authority:
+                tls_port, certificate = ports.take(), authority.sign(f"peer-{port}")
+                self.tls_address = self.tls_address or f"{library.HOST}:{tls_port}"
+                words += ["--tls-port", str(tls_port), "--tls-replication", "yes",
+                          "--tls-auth-clients", "no", "--tls-ca-cert-file", authority.path,
+                          "--tls-cert-file", certificate, "--tls-key-file", certificate]
             processes.append(stack.enter_context(subprocess.Popen(
                 words, stdout=subprocess.DEVNULL, start_new_session=True,
                 preexec_fn=library.die_with_parent)))
