@@ -53,7 +53,8 @@ void tls_facts_read_peer(struct tls_facts *facts, const SSL *session);
  * written a better one. Empties OpenSSL's queue of errors. */
 void tls_explain_failure(const SSL *session, uint64_t now_ms, char text[TLS_ERROR_SIZE]);
 
-/* SSL_get_error needs an empty error queue. This is much faster than ERR_clear_error if it is. */
+/* Empties the error queue, as SSL_get_error requires. Unlike ERR_clear_error, it is cheap if the
+ * queue is already empty. */
 void tls_clear_errors(void);
 /* Writes why the other side's certificate was refused. `name` is the expected host name, or "". */
 void tls_explain_refusal(X509_STORE_CTX *check, const char *name, char text[TLS_ERROR_SIZE]);

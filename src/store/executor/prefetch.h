@@ -17,8 +17,8 @@ enum { PREFETCH_SHORT_BATCH_SIZE = 256 }; /* bytes of commands */
 /* Whether the data is large enough that prefetching can pay off. */
 bool prefetch_is_useful(const struct map *map);
 
-/* Prefetches for some of these encoded commands, which may be unchecked, and returns their number:
- * at least one. */
+/* Prefetches for the first of these encoded commands, which may be unchecked. Returns how many need
+ * no further prefetching: at least one, if there is any. */
 size_t prefetch_entries(const struct map *map, const struct slice commands[], size_t count);
 
 /* The same for the content of a batch. */

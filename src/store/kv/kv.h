@@ -84,8 +84,8 @@ bool kv_is_suspended(const struct kv *kv);
 
 /*
  * Prefetches the memory that these encoded commands will touch, so that executing them does not
- * wait for it. Changes nothing and ignores malformed commands. Returns how many commands it looked
- * at, at least one: prefetching for more would push the first ones out of the cache again.
+ * wait for it. Changes nothing and ignores malformed commands. Returns how many commands it has
+ * covered, at least one: prefetching for more would push the first ones out of the cache again.
  */
 size_t kv_prefetch(const struct kv *kv, const struct slice commands[], size_t count);
 

@@ -64,8 +64,8 @@ static inline void prefetch_leaf(const struct elements_node *node)
 static inline void move_to_waypoint(const struct elements_leaf *leaf, size_t number,
                                     struct elements_place *place)
 {
-    place->offset = leaf->waypoint_offsets[number];
-    place->index = leaf->waypoint_indexes[number];
+    place->offset = leaf_trailer(leaf)->offsets[number];
+    place->index = leaf_trailer(leaf)->indexes[number];
 }
 
 /* Moves the place to the last waypoint whose key is not greater. */
@@ -75,7 +75,7 @@ static inline void search_waypoints(const struct elements_leaf *leaf, struct sli
     size_t passed = 0;
 #pragma GCC unroll 3
     for (size_t step = (WAYPOINTS + 1) / 2; step > 0; step /= 2) {
-        const size_t offset = leaf->waypoint_offsets[passed + step - 1];
+        const size_t offset = leaf_trailer(leaf)->offsets[passed + step - 1];
         struct slice found;
         if (offset < leaf->size) {
             (void)element_read_part(leaf->bytes + offset, &found);
@@ -198,7 +198,7 @@ void elements_seek(const struct elements *elements, uint64_t rank, struct elemen
         return;
     }
     const size_t waypoints = node != NULL && leaf_has_waypoints(leaf_of(node)) ? WAYPOINTS : 0;
-    for (size_t i = 0; i < waypoints && leaf_of(node)->waypoint_indexes[i] <= rank; i++) {
+    for (size_t i = 0; i < waypoints && leaf_trailer(leaf_of(node))->indexes[i] <= rank; i++) {
         move_to_waypoint(leaf_of(node), i, ret_place);
     }
     const uint8_t *at =
@@ -290,7 +290,7 @@ bool elements_next_leaf(struct elements_place *place)
         place->slots[depth] = 0;
         node = inner_of(node)->children[0];
     }
-    pause_point(leaf_of(node)->size / PAUSE_COPIED_BYTES); /* One element may be very long. */
+    pause_point((size_t)leaf_of(node)->size / PAUSE_COPIED_BYTES); /* An element may be long. */
     enter_leaf(place, depth, node);
     return true;
 }

@@ -193,7 +193,8 @@ static inline void elements_set_value(struct elements *elements, struct elements
     elements_set_value_until(elements, place, (struct element_value){.bytes = value}, 0);
 }
 
-/* Overwrites part of the value at the place, from `offset` on. The value keeps its size. */
+/* Overwrites part of the value at the place, from `offset` on. The value keeps its size. The
+ * elements must be sorted, and have a digest. */
 void elements_patch_value(struct elements *elements, struct elements_place *place, size_t offset,
                           struct slice bytes);
 

@@ -24,9 +24,9 @@ static uint64_t check_leaf(const struct elements *elements, const struct element
            count <= WIDE_LEAF_COUNT_MAX));
     CHECK(count == leaf->node.count);
     for (size_t i = 0; i < WAYPOINTS && leaf_has_waypoints(leaf); i++) {
-        const size_t index = leaf->waypoint_indexes[i];
-        CHECK(index <= count && (i == 0 || index >= leaf->waypoint_indexes[i - 1]));
-        CHECK(leaf->bytes + leaf->waypoint_offsets[i] ==
+        const size_t index = leaf_trailer(leaf)->indexes[i];
+        CHECK(index <= count && (i == 0 || index >= leaf_trailer(leaf)->indexes[i - 1]));
+        CHECK(leaf->bytes + leaf_trailer(leaf)->offsets[i] ==
               element_skip(leaf->bytes, index, elements->has_values));
     }
     return count;

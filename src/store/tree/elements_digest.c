@@ -215,14 +215,14 @@ void elements_patch_value(struct elements *elements, struct elements_place *plac
     CHECK(elements->is_sorted && elements->has_digest && elements_at(elements, place, &element));
     CHECK(offset + bytes.size <= element.value.size);
     struct elements_leaf *leaf = leaf_of(place->nodes[place->leaf]);
-    const bool is_alone = leaf->node.count == 1 && !leaf_has_waypoints(leaf);
-    const uint64_t known = is_alone ? get_u64(leaf->hash) : 0;
+    const bool keeps_hash = leaf->node.count == 1 && leaf->has_trailer && !leaf_has_waypoints(leaf);
+    const uint64_t known = keeps_hash ? leaf_trailer(leaf)->hash : 0;
     elements->digest -= known != 0 ? known : hash_of(elements, &element);
     memcpy((uint8_t *)element.value.data + offset, bytes.data, bytes.size);
     const uint64_t hash = hash_of(elements, &element);
     elements->digest += hash;
-    if (is_alone) {
-        put_u64(leaf->hash, hash);
+    if (keeps_hash) {
+        leaf_trailer(leaf)->hash = hash;
     }
 }
 

@@ -126,28 +126,37 @@ uint64_t run_earliest(struct slice run, bool has_values, bool has_items)
 /* Returns the size of the allocation for a leaf with so many bytes. It grows in steps, so that most
  * writes need no new memory. Together with the allocator's overhead it is a multiple of the step.
  * An oversized leaf rarely gets more elements, so it needs no spare room. */
-static size_t leaf_allocation(size_t size)
+static size_t leaf_allocation(size_t size, bool has_trailer)
 {
     enum { STEP = 64, OVERSIZED_STEP = 16, OVERHEAD = 8 };
-    const size_t needed = offsetof(struct elements_leaf, bytes) + size + OVERHEAD;
+    const size_t needed = offsetof(struct elements_leaf, bytes) + size + OVERHEAD +
+                          (has_trailer ? sizeof(struct leaf_trailer) : 0);
     const size_t mask = size > RUN_SIZE_MAX ? OVERSIZED_STEP - 1 : STEP - 1;
     return ((needed + mask) & ~mask) - OVERHEAD;
 }
 
-static void remove_waypoints(struct elements_leaf *leaf)
+static void clear_trailer(struct elements_leaf *leaf)
 {
-    memset(leaf->waypoint_offsets, 0, sizeof leaf->waypoint_offsets);
-    memset(leaf->waypoint_indexes, 0, sizeof leaf->waypoint_indexes);
+    if (leaf->has_trailer) {
+        *leaf_trailer(leaf) = (struct leaf_trailer){0};
+    }
+}
+
+static bool needs_trailer(size_t size, size_t count)
+{
+    return count > 2 * WAYPOINTS || size > WIDE_LEAF_SIZE_MAX;
 }
 
 static struct elements_leaf *leaf_allocate(size_t size, size_t count, unsigned holds)
 {
-    CHECK(size <= UINT32_MAX);
-    struct elements_leaf *leaf = tree_memory_new(leaf_allocation(size));
+    CHECK(size <= INT32_MAX);
+    const bool has_trailer = needs_trailer(size, count);
+    struct elements_leaf *leaf = tree_memory_new(leaf_allocation(size, has_trailer));
     leaf->node =
         (struct elements_node){.references = 1, .count = (uint16_t)count, .holds = (uint8_t)holds};
-    leaf->size = (uint32_t)size;
-    remove_waypoints(leaf);
+    leaf->size = size & INT32_MAX;
+    leaf->has_trailer = has_trailer;
+    clear_trailer(leaf);
     return leaf;
 }
 
@@ -159,7 +168,7 @@ struct elements_node *leaf_new(struct slice bytes, size_t count, unsigned holds)
 }
 
 /* Copies a leaf into a smaller or larger one instead of using realloc(): so the allocator gets
- * whole leaves back, not many small pieces. */
+ * whole leaves back, not many small pieces. The caller has already set the new count. */
 struct elements_node *leaf_splice(struct elements_node *node, size_t offset, size_t old_size,
                                   size_t new_size)
 {
@@ -167,9 +176,11 @@ struct elements_node *leaf_splice(struct elements_node *node, size_t offset, siz
     struct elements_leaf *leaf = leaf_of(node);
     const size_t size = leaf->size - old_size + new_size;
     const size_t behind = leaf->size - offset - old_size;
-    if (leaf_allocation(size) == leaf_allocation(leaf->size)) {
-        memmove(leaf->bytes + offset + new_size, leaf->bytes + offset + old_size, behind);
-        leaf->size = (uint32_t)size;
+    if (needs_trailer(size, node->count) == leaf->has_trailer &&
+        leaf_allocation(size, leaf->has_trailer) == elements_node_size(node)) {
+        memmove(leaf->bytes + offset + new_size, leaf->bytes + offset + old_size,
+                behind + (leaf->has_trailer ? sizeof(struct leaf_trailer) : 0));
+        leaf->size = size & INT32_MAX;
         return node;
     }
     struct elements_leaf *other = leaf_allocate(size, node->count, node->holds);
@@ -181,7 +192,7 @@ struct elements_node *leaf_splice(struct elements_node *node, size_t offset, siz
 
 static bool may_have_waypoints(const struct elements_leaf *leaf)
 {
-    return leaf->node.count > 2 * WAYPOINTS && leaf->node.count <= UINT8_MAX &&
+    return leaf->has_trailer && leaf->node.count > 2 * WAYPOINTS && leaf->node.count <= UINT8_MAX &&
            leaf->size <= UINT16_MAX;
 }
 
@@ -189,17 +200,18 @@ void leaf_set_waypoints(struct elements_node *node, bool has_values)
 {
     struct elements_leaf *leaf = leaf_of(node);
     if (!may_have_waypoints(leaf)) {
-        remove_waypoints(leaf);
+        clear_trailer(leaf);
         return;
     }
+    struct leaf_trailer *trailer = leaf_trailer(leaf);
     const uint8_t *at = leaf->bytes;
     size_t passed = 0;
     for (size_t i = 0; i < WAYPOINTS; i++) {
         const size_t index = (i + 1) * node->count / (WAYPOINTS + 1);
         at = element_skip(at, index - passed, has_values);
         passed = index;
-        leaf->waypoint_offsets[i] = (uint16_t)(at - leaf->bytes);
-        leaf->waypoint_indexes[i] = (uint8_t)index;
+        trailer->offsets[i] = (uint16_t)(at - leaf->bytes);
+        trailer->indexes[i] = (uint8_t)index;
     }
 }
 
@@ -209,19 +221,18 @@ void leaf_shift_waypoints(const struct elements_place *place, bool has_values, i
     struct elements_leaf *leaf = leaf_of(place->nodes[place->leaf]);
     /* A root is mostly the temporary leaf of a small collection, which nobody searches again. */
     if (place->leaf == 0 || !may_have_waypoints(leaf)) {
-        remove_waypoints(leaf);
+        clear_trailer(leaf);
         return;
     }
     if (!leaf_has_waypoints(leaf)) {
         leaf_set_waypoints(&leaf->node, has_values);
         return;
     }
-    for (size_t i = WAYPOINTS; i-- > 0 && leaf->waypoint_offsets[i] > place->offset;) {
-        const bool is_removed = leaf->waypoint_indexes[i] + count < place->index;
-        leaf->waypoint_offsets[i] =
-            (uint16_t)(is_removed ? place->offset : leaf->waypoint_offsets[i] + size);
-        leaf->waypoint_indexes[i] =
-            (uint8_t)(is_removed ? place->index : leaf->waypoint_indexes[i] + count);
+    struct leaf_trailer *trailer = leaf_trailer(leaf);
+    for (size_t i = WAYPOINTS; i-- > 0 && trailer->offsets[i] > place->offset;) {
+        const bool is_removed = trailer->indexes[i] + count < place->index;
+        trailer->offsets[i] = (uint16_t)(is_removed ? place->offset : trailer->offsets[i] + size);
+        trailer->indexes[i] = (uint8_t)(is_removed ? place->index : trailer->indexes[i] + count);
     }
 }
 
@@ -381,7 +392,8 @@ uint64_t node_earliest(const struct elements_node *node)
 
 size_t elements_node_size(const struct elements_node *node)
 {
-    return node->level == 0 ? leaf_allocation(leaf_of(node)->size) : inner_size(node->holds);
+    return node->level == 0 ? leaf_allocation(leaf_of(node)->size, leaf_of(node)->has_trailer)
+                            : inner_size(node->holds);
 }
 
 struct elements_node *elements_node_own(struct elements_node *node)

@@ -14,9 +14,8 @@
  * child.
  *
  * Elements differ in size, so a leaf can only be read in order. To shorten that, a leaf with many
- * elements has waypoints: the positions of a few of them, in ascending order. A waypoint may also
- * be the end of the leaf, or equal to another one. The last offset is 0 in a leaf without
- * waypoints.
+ * elements has waypoints in a trailer: the positions of a few elements, in ascending order. A
+ * waypoint may also be the end of the leaf, or equal to another one.
  */
 #ifndef STORE_TREE_ELEMENTS_NODE_H
 #define STORE_TREE_ELEMENTS_NODE_H
@@ -53,16 +52,20 @@ enum node_holds {
 
 struct elements_leaf {
     struct elements_node node;
-    uint32_t size;
-    union {
-        uint16_t waypoint_offsets[WAYPOINTS];
-        /* Instead, for elements_patch_value: the hash of the only element, or 0. Any other change
-         * clears it along with the waypoints. */
-        uint8_t hash[8];
-    };
-    uint8_t waypoint_indexes[WAYPOINTS];
+    uint32_t size : 31;
+    uint32_t has_trailer : 1; /* A struct leaf_trailer follows the bytes. */
     uint8_t bytes[];
 };
+
+struct __attribute__((packed)) leaf_trailer {
+    union __attribute__((packed)) {
+        uint16_t offsets[WAYPOINTS]; /* If the last one is 0, there are no waypoints. */
+        uint64_t hash; /* of the leaf's only element, or 0: see elements_patch_value */
+    };
+    uint8_t indexes[WAYPOINTS];
+};
+
+STATIC_CHECK((WAYPOINTS - 1) * sizeof(uint16_t) >= sizeof(uint64_t), "a hash is no waypoint");
 
 struct elements_inner {
     struct elements_node node;
@@ -151,16 +154,21 @@ struct elements_node *leaf_new(struct slice bytes, size_t count, unsigned holds)
 struct elements_node *leaf_splice(struct elements_node *node, size_t offset, size_t old_size,
                                   size_t new_size);
 
+static inline struct leaf_trailer *leaf_trailer(const struct elements_leaf *leaf)
+{
+    return (struct leaf_trailer *)(leaf->bytes + leaf->size);
+}
+
 static inline bool leaf_has_waypoints(const struct elements_leaf *leaf)
 {
-    return leaf->waypoint_offsets[WAYPOINTS - 1] != 0;
+    return leaf->has_trailer && leaf_trailer(leaf)->offsets[WAYPOINTS - 1] != 0;
 }
 
 /* Spaces the waypoints evenly, or removes them if they would not help. */
 void leaf_set_waypoints(struct elements_node *node, bool has_values);
 
-/* Adjusts the waypoints after the leaf has grown or shrunk at the place, by so many bytes and
- * elements. */
+/* Call it after each change at the place. `size` and `count` are the bytes and elements that the
+ * leaf has gained, or if negative lost. Also clears the trailer's hash. */
 void leaf_shift_waypoints(const struct elements_place *place, bool has_values, int64_t size,
                           int64_t count);
 

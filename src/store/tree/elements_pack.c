@@ -130,9 +130,9 @@ static struct elements_node *merge_nodes(struct elements *elements, struct eleme
     if (left->level == 0) {
         const size_t before = leaf_of(left)->size;
         const size_t size = leaf_of(right)->size;
+        left->count = (uint16_t)(left->count + right->count);
         left = leaf_splice(left, before, 0, size);
         memcpy(leaf_of(left)->bytes + before, leaf_of(right)->bytes, size);
-        left->count = (uint16_t)(left->count + right->count);
         left->holds |= right->holds;
         leaf_set_waypoints(left, elements->has_values);
     } else {

@@ -307,9 +307,10 @@ static const uint8_t *fill_previous(struct elements *elements, struct elements_p
         return bytes.data;
     }
     elements->memory -= elements_node_footprint(previous);
-    previous = leaf_splice(elements_node_own(previous), before, 0, moved.size);
-    memcpy(leaf_of(previous)->bytes + before, moved.data, moved.size);
+    previous = elements_node_own(previous);
     previous->count = (uint16_t)(previous->count + run_count(moved, elements->has_values));
+    previous = leaf_splice(previous, before, 0, moved.size);
+    memcpy(leaf_of(previous)->bytes + before, moved.data, moved.size);
     previous->holds |= path->nodes[depth]->holds;
     leaf_set_waypoints(previous, elements->has_values);
     add_part(elements, parts, previous);
@@ -373,9 +374,9 @@ static void insert(struct elements *elements, struct elements_place *place,
         }
         elements_own(elements, place);
     }
+    place->nodes[place->leaf]->count++;
     uint8_t *at = splice(elements, place, place->offset, 0, size);
     (void)element_write(at, element, elements->has_values);
-    place->nodes[place->leaf]->count++;
     leaf_shift_waypoints(place, elements->has_values, (int64_t)size, 1);
     note_value(elements, place->nodes[place->leaf], element);
     add_count(elements, place, 1);
@@ -422,9 +423,9 @@ void elements_fill_last_leaf(struct elements *elements, struct reader *strings)
     pause_point(size + (size_t)count * PAUSE_COMPARE);
     elements_own(elements, &place);
     elements_digest_append(elements, slice_of(run, size));
+    place.nodes[place.leaf]->count += count;
     memcpy(splice(elements, &place, place.offset, 0, size), run, size);
     elements->bytes += size;
-    place.nodes[place.leaf]->count += count;
     leaf_set_waypoints(place.nodes[place.leaf], false);
     add_count(elements, &place, count);
 }
@@ -467,9 +468,9 @@ static uint64_t remove_from_leaf(struct elements *elements, struct elements_plac
     if ((place->nodes[place->leaf]->holds & HOLDS_LARGE) != 0) {
         large_elements_remove(elements, slice_of(bytes.data + place->offset, size));
     }
+    place->nodes[place->leaf]->count = (uint16_t)(place->nodes[place->leaf]->count - removed);
     (void)splice(elements, place, place->offset, size, 0);
     elements->bytes -= size;
-    place->nodes[place->leaf]->count = (uint16_t)(place->nodes[place->leaf]->count - removed);
     leaf_shift_waypoints(place, elements->has_values, -(int64_t)size, -(int64_t)removed);
     add_count(elements, place, -(int64_t)removed);
     note_earliest(place);

@@ -70,8 +70,8 @@ struct string_value string_value_copy(const struct string_value *string);
  * `offset` + bytes.size, which must not exceed STRING_SIZE_MAX. Zeros fill a gap. */
 void string_value_write(struct string_value *string, size_t offset, struct slice bytes);
 
-/* Whether any write of `size` bytes at the offset of a string in blocks only changes stored bytes,
- * and so needs no memory. */
+/* Whether every write of `size` bytes at the offset of a string in blocks only changes stored
+ * bytes, and so needs no memory. */
 bool string_value_keeps_blocks(const struct string_value *string, size_t offset, size_t size);
 
 /* Releases an owned string. Blocks that nothing else shares go to the garbage, or are freed

@@ -93,7 +93,7 @@ static bool next_request(struct store *store, struct reader *arguments,
             }
             words[i] = reader_sized(arguments);
         }
-        if (verb == 4) {
+        if (verb >= 4) {
             return fail_syntax(store);
         }
         if (verb < 3) {
@@ -212,9 +212,10 @@ static bool change_field(struct store *store, struct string_value *value,
 /* ---- commands ---- */
 
 /* A large string is changed as a copy, which is dropped if it outgrows the memory budget. That
- * copies whole blocks, and is unnecessary if no write can need memory. */
-static bool can_patch(struct store *store, struct item_place *place,
-                      const struct string_value *value, struct reader arguments)
+ * copies whole blocks, so this returns true if it can be changed in place: no write can
+ * need memory, and no other key or snapshot shares it. */
+static bool prepare_patch(struct store *store, struct item_place *place,
+                          const struct string_value *value, struct reader arguments)
 {
     if (!string_value_has_blocks(value)) {
         return false;
@@ -296,7 +297,7 @@ static void execute_bitfield(struct store *store, struct reader *arguments, stru
     }
     struct string_value value = string_value_of(item);
     bool changes = size > value.size;
-    const bool patches = size > 0 && can_patch(store, &place, &value, *arguments);
+    const bool patches = size > 0 && prepare_patch(store, &place, &value, *arguments);
     if (size > 0 && !begin_change(store, &place, item, &value, size, count, patches, reply)) {
         return;
     }

@@ -208,8 +208,8 @@ VECTORIZED static uint64_t count_stripes(const uint8_t *bytes, size_t count)
 static uint64_t count_piece(struct slice value, const struct bit_range *range)
 {
     const size_t first = (size_t)(range->first / 8);
-    const size_t size = (size_t)((range->end - 1) / 8) + 1 - first;
-    const size_t last = first + size - 1;
+    const size_t last = (size_t)((range->end - 1) / 8);
+    const size_t size = last + 1 - first;
     uint8_t rest[STRIPE_SIZE] = {0};
     memcpy(rest, value.data + first + size - size % STRIPE_SIZE, size % STRIPE_SIZE);
     /* Whole bytes are counted, and then the bits outside the range are subtracted. */

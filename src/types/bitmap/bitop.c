@@ -98,7 +98,7 @@ static const uint8_t *read_block(const struct string_value *string, size_t from,
     return room;
 }
 
-/* Any operation after XOR is DIFF here. `result` may be one of the operands. */
+/* Computes AND, OR, XOR or DIFF. `result` may be one of the operands. */
 VECTORIZED static void combine_two(enum bit_operation operation, const uint8_t *left,
                                    const uint8_t *right, size_t size, uint8_t *result)
 {

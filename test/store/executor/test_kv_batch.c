@@ -3,6 +3,7 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "store/commands/check.h"
+#include "store/tree/elements.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -572,8 +573,8 @@ static int check_one(enum operation kind, struct command command)
     return err;
 }
 
-/* It does not matter whether the keys come from single commands or from a batch. */
-static void prefetching_stops_after_sixty_four_keys(void **state)
+/* A long batch prefetches for itself, and a small store needs no prefetching. */
+static void prefetching_covers_a_bounded_number_of_keys(void **state)
 {
     (void)state;
     struct batch batch = batch_new();
@@ -592,14 +593,20 @@ static void prefetching_stops_after_sixty_four_keys(void **state)
         commands[i] = buf_slice(&one);
     }
     const struct kv *kv = batch.driver.kv;
+    assert_int_equal(kv_prefetch(kv, commands, 70), 70);
+    for (uint64_t i = 0; kv_memory(kv) < 2 * CACHED_MEMORY_MAX; i++) {
+        struct command filler = put_of("", "a value that makes the store larger than the cache");
+        filler.key = slice_of(&i, sizeof i);
+        assert_int_equal(apply(&batch.driver, filler).status, 0);
+    }
     assert_int_equal(kv_prefetch(kv, commands, 10), 10);
-    assert_int_equal(kv_prefetch(kv, commands, 70), 64);
+    assert_int_equal(kv_prefetch(kv, commands, 70), PREFETCH_MAX);
     commands[0] = slice_of("no command", 10);
-    assert_int_equal(kv_prefetch(kv, commands, 70), 65);
+    assert_int_equal(kv_prefetch(kv, commands, 70), PREFETCH_MAX);
     commands[1] = buf_slice(&sixty);
-    assert_int_equal(kv_prefetch(kv, commands, 70), 6);
+    assert_int_equal(kv_prefetch(kv, commands, 70), 2);
     commands[1].size--; /* malformed */
-    assert_int_equal(kv_prefetch(kv, commands, 70), 66);
+    assert_int_equal(kv_prefetch(kv, commands, 70), PREFETCH_MAX + 1);
     assert_int_equal(kv_prefetch(kv, commands, 0), 0);
     buf_done(&one);
     buf_done(&sixty);
@@ -695,7 +702,7 @@ int main(void)
         cmocka_unit_test(a_batch_in_a_session_reports_a_guard_that_skipped_everything),
         cmocka_unit_test(a_batch_in_a_session_counts_successful_commands),
         cmocka_unit_test(a_batch_in_a_session_has_no_limit_on_its_replies),
-        cmocka_unit_test(prefetching_stops_after_sixty_four_keys),
+        cmocka_unit_test(prefetching_covers_a_bounded_number_of_keys),
         cmocka_unit_test(commands_that_a_batch_may_not_have_are_rejected),
         cmocka_unit_test(damaged_batches_are_malformed),
         cmocka_unit_test(a_batch_with_too_many_commands_is_rejected),
