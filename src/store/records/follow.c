@@ -102,11 +102,11 @@ static bool start(struct store *store, struct reader *arguments)
     if (!exists && must_exist) {
         return fail(store, "NOLINK the cluster does not follow this source");
     }
-    if (count >= 2 && (exists ? old.epoch : 0) != (uint64_t)seen_epoch) {
-        return fail(store, "FENCED another program has taken over this link");
-    }
     if (exists && old.keyspace != link.keyspace) {
         return fail(store, "ERR this link belongs to the other keyspace");
+    }
+    if (count >= 2 && (exists ? old.epoch : 0) != (uint64_t)seen_epoch) {
+        return fail(store, "FENCED another program has taken over this link");
     }
     if (!exists && count_links(&store->map) >= LINKS_COUNT_MAX) {
         return fail_with(store, "ERR a cluster follows at most %d sources", LINKS_COUNT_MAX);

@@ -4,7 +4,7 @@
  *
  *     KV.FOLLOW START link keyspace source [RESET]    creates the link, or takes it over
  *     KV.FOLLOW START link keyspace source EXISTING   only takes it over
- *     KV.FOLLOW START ... AFTER epoch                 only if that is its epoch; 0: it is missing
+ *     KV.FOLLOW START ... AFTER epoch                 only if the link has this epoch; 0: no link
  *     KV.FOLLOW BRANCH link epoch name position       adds a link like this one, if it is missing
  *     KV.FOLLOW SWEEP link epoch slots cursor         deletes some keys of these slots, and returns
  *                                                     the next cursor, or null at the end

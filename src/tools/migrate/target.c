@@ -470,9 +470,10 @@ static bool send_start(struct target *target, const struct source_link *link, en
 
 bool target_start(struct target *target, struct source_link *link, enum link_start how)
 {
+    enum { ATTEMPTS_MAX = 10 };
     struct response reply;
-    while (!send_start(target, link, how, &reply)) {
-        if (!target->is_fenced) {
+    for (unsigned attempts = 1; !send_start(target, link, how, &reply); attempts++) {
+        if (!target->is_fenced || attempts == ATTEMPTS_MAX) {
             return false;
         }
         target->channel.is_refused = false;
