@@ -76,7 +76,7 @@ static int compare_keys(const struct import_load *a, const struct import_load *b
                                               : slice_compare(a->key.name, b->key.name);
 }
 
-/* A file may have a key twice. Its records then keep their order. */
+/* Records of the same key, which only a damaged file has, keep their order. */
 static int compare_places(const void *a, const void *b)
 {
     const struct place *left = a;
@@ -91,11 +91,13 @@ static int compare_places(const void *a, const void *b)
 
 /* ---- batches ---- */
 
-/* Whether a failure says nothing about the keys, or leaves open whether they were written. */
-static bool ends_import(int status)
+/* Whether single calls would fail too, or could write the keys a second time. */
+static bool ends_import(const struct import_keys *keys, int status)
 {
     switch (status) {
     case KV_ERR_OUTCOME_UNKNOWN:
+        /* After a first split, no shard accepts the retry. Single calls find what is missing. */
+        return shard_known_directory(keys->client) == NULL;
     case KV_ERR_RESULT_GONE:
     case KV_ERR_SESSION_UNKNOWN:
     case KV_ERR_TIMEOUT:
@@ -118,11 +120,14 @@ static void on_reply(void *context, const struct kvapp_reply *reply)
         for (struct import_load call; next_record(&records, &call);) {
             import_count(keys, IMPORT_DONE, call.key.kind);
         }
-    } else if (ends_import(reply->status)) {
+    } else if (ends_import(keys, reply->status)) {
         (void)import_fail_request(keys, reply->status);
     } else {
         buf_append_slice(&keys->retries, records);
-        keys->singles_left = SINGLES_AFTER_FAILURE;
+        /* A user may lack the permission for guards. */
+        keys->singles_left =
+            larger(keys->singles_left,
+                   reply->status == KV_ERR_FORBIDDEN ? SIZE_MAX : SINGLES_AFTER_FAILURE);
     }
     keys->answers++;
     keys->in_flight -= batch->key_count;
@@ -222,6 +227,7 @@ bool import_flush(struct import_keys *keys)
 {
     struct place *places = sort_window(keys);
     for (size_t done = 0, count; done < keys->window_count; done += count) {
+        import_renew(keys);
         send_retries(keys);
         count = import_wait_for_room(keys)
                     ? count_batch(keys, places + done, keys->window_count - done)

@@ -47,7 +47,7 @@ struct importing;
 struct import_keys {
     struct kvapp_client *client;
     bool replaces;
-    bool is_sorted; /* Keys come in their order, so only one batch is collected. */
+    bool is_sorted; /* Keys arrive sorted, so only one batch is collected. */
     /* If not 0, the next key is written only if the existing key has this modify revision, and
      * otherwise counts as IMPORT_EXISTS. */
     uint64_t expected_revision;
@@ -125,9 +125,10 @@ void import_keys_done(struct import_keys *keys);
 
 /* ---- for import_batches.c ---- */
 
-/* These two return false after an error. The second sends the call without waiting for its reply.
- */
+/* Waits until another request may be sent. Returns false after an error. */
 bool import_wait_for_room(struct import_keys *keys);
+
+/* Sends one call without waiting for its reply. Returns false after an error. */
 bool import_submit(struct import_keys *keys, const struct import_load *load);
 
 struct command import_load_command(struct slice arguments, unsigned database);

@@ -136,10 +136,11 @@ bool load_is_infallible(struct reader arguments)
 {
     struct load load = {0};
     load.form = read_form(&arguments, &load.type);
-    (void)reader_sized(&arguments); /* the expiry */
+    const bool has_expiry = parse_expires(reader_sized(&arguments), 0, &load.expires_ms);
     load.elements = arguments;
-    return load.form != NULL && (load.form->add != NULL || load.type == TYPE_STRING) &&
-           load.form->prepare == NULL && are_elements_sound(&load);
+    return has_expiry && load.form != NULL &&
+           (load.form->add != NULL || load.type == TYPE_STRING) && load.form->prepare == NULL &&
+           are_elements_sound(&load);
 }
 
 static bool parse(struct store *store, struct reader *arguments, struct load *ret_load)

@@ -31,7 +31,7 @@ extern const struct load_hooks load_hooks;
  * second number. */
 bool load_has_producers(struct reader arguments);
 
-/* Whether the elements of a call with these arguments cannot cause an error. */
+/* Whether neither the expiry nor the elements in these arguments can cause an error. */
 bool load_is_infallible(struct reader arguments);
 
 /* Whether a call with these arguments has the mode MORE. */

@@ -524,12 +524,16 @@ def keys_are_batched_and_each_has_its_own_result(env: Environment) -> None:
     expect_equal((imported(done.stdout), named), ((count - 1, False), ["key%205000", "key%207"]))
     expect_equal(resp.ask(address, "MGET", "key 5000", "key 5001", "key 7"),
                  [b"other", b"v" * 40, b"v" * 40])
-    before = cluster.wait_leader().status().commit_index
+    before = cluster.wait_leader().status().commit
     done = transfer(env, cluster, "import", "--replace", "-", stdin=file)
     expect_equal(imported(done.stdout), (count + 1, False))
     expect_equal(resp.ask(address, "MGET", "key 5000", "key 7"), [b"v" * 40, b"second"])
-    entries = cluster.wait_leader().status().commit_index - before
+    entries = cluster.wait_leader().status().commit - before
     expect(entries < count / 50, "log entries", entries)
+    refused = b"\xfc" + b"\xff" * 8 + strings(count, count + 1)  # expires at -1
+    done = transfer(env, cluster, "import", "--replace", "-",
+                    stdin=BEGIN + strings(0, 5) + refused + END)
+    expect_equal((done.returncode, imported(done.stdout)), (1, (5, False)))
 
 
 @case()
