@@ -46,20 +46,20 @@ END
 # Protected like Debian's packages. A program for another processor cannot be trained here, so it
 # gets no profile-guided optimization.
 static_program() {
-    local dir=build-static/$1 build=build_optimized options=() link=-Wl,-z,now
+    local dir=build-static/$1 builder=build_optimized options=() link=-Wl,-z,now
     if [ "$1" != "$(uname -m)" ]; then
         need_for "$1"
         mkdir -p build-static
         # Meson reconfigures the build whenever this file is written.
         cross_file "$1" | cmp --silent - "$dir.ini" || cross_file "$1" >"$dir.ini"
-        build=configure_and_build
+        builder=configure_and_build
         options=(kvapp --cross-file "$dir.ini")
     fi
     # Packed relocations save about 700 KB. Debian 12's linker supports them only for x86-64.
     [ "$1" != x86_64 ] || link+=,-z,pack-relative-relocs
     # dpkg gives an upgraded library the time at which it was built, so ninja may not relink.
     [ ! /var/lib/dpkg/status -nt "$dir/kvapp" ] || rm -f "$dir/kvapp" "$dir/final/kvapp"
-    "$build" "$dir" "${options[@]}" -Dbuildtype=release -Db_ndebug=if-release -Dtests=false \
+    "$builder" "$dir" "${options[@]}" -Dbuildtype=release -Db_ndebug=if-release -Dtests=false \
         -Dprefer_static=true -Db_pie=true \
         -Dc_args='-fstack-protector-strong -D_FORTIFY_SOURCE=2' -Dc_link_args="$link"
     "$1-linux-gnu-strip" -o "build-static/kvapp-$1" "$dir/kvapp"

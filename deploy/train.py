@@ -142,7 +142,7 @@ class Cluster:
 
     @contextlib.contextmanager
     def running(self) -> Iterator[None]:
-        """A server writes its profile only if it exits normally."""
+        servers = []
         with contextlib.ExitStack() as stack:
             for number, port in zip("123", self.ports):
                 server = stack.enter_context(subprocess.Popen(
@@ -154,8 +154,11 @@ class Cluster:
                      "--election-timeout-min", "2000", "--election-timeout-max", "3000"],
                     cwd=self.directory, env=self.environment))
                 stack.callback(server.terminate)
+                servers.append(server)
             self.run("client", "put", "ready", "yes")
             yield
+        if any(server.returncode != 0 for server in servers):
+            sys.exit("a server has failed, so its profile is missing")
 
     def connect(self, port: int, has_tls: bool) -> socket.socket:
         client = socket.create_connection((HOST, port + CLIENT_OFFSET), TIMEOUT_S)

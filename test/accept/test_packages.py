@@ -93,7 +93,7 @@ def process_of(machine, unit):
     return machine.run("systemctl", "show", "--value", "--property=MainPID", unit)
 
 
-@case(timeout=900)
+@case(timeout=3000)  # It builds the packages, with two more compilations for PGO.
 def lintian_and_man_have_no_complaints(env):
     if not PREBUILT:
         call("./dev", "package", cwd=ROOT)

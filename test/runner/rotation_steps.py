@@ -27,6 +27,7 @@ ESTIMATES_S = {
     "races": 500, "scale": SCALE_S, "fuzz": FUZZ_S, "static": 700, "accept": 300,
     "accept_arm64": 1200, "accept_backlogs": 5200, "accept_cache": 1200, "accept_cgroup2": 2300,
     "accept_etcd_suites": 1000, "accept_rewind": 1600, "accept_witness_outage": 2900,
+    "accept_packages": 1500,
 }
 # The steps that write to one directory or package cache.
 RESOURCES = {
