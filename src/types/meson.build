@@ -118,11 +118,14 @@ types_sources = types_row_sources + files(
     'regex/regex_unicode.c',
     'repair/members.c',
 )
+# These files use base/vectorized.h. A static program chooses the versions of their functions before
+# it has thread-local storage, without which GCC's profiling code crashes.
+unprofiled = get_option('b_pgo') == 'generate' ? ['-fprofile-exclude-files=bitmap/;hyperloglog/'] : []
 types_lib = static_library(
     'types',
     types_sources,
     dependencies: [math],
-    c_args: sections,
+    c_args: sections + unprofiled,
     kwargs: part,
 )
 libs_of_feature += {'types': [types_lib]}
