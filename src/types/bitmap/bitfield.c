@@ -85,7 +85,7 @@ static bool next_request(struct store *store, struct reader *arguments,
         static const char *const verbs[] = {"get", "set", "incrby", "overflow"};
         static const size_t counts[] = {2, 3, 3, 1};
         const struct slice word = reader_sized(arguments);
-        struct slice words[3];
+        struct slice words[3] = {0};
         const size_t verb = slice_find_word(word, verbs, 4);
         for (size_t i = 0; verb < 4 && i < counts[verb]; i++) {
             if (arguments->left == 0) {
