@@ -12,6 +12,9 @@
 
 enum { RECORD_SIZE_MAX = 2048, ALL_KEYSPACES = FOLLOWED_REDIS | FOLLOWED_ETCD };
 
+static const char fenced_error[] = "FENCED another program has taken over this link";
+static const char no_link_error[] = "NOLINK the cluster does not follow this source";
+
 /* ---- KV.FOLLOW ---- */
 
 static bool parse_text(struct store *store, struct reader *arguments, char text[LINK_TEXT_SIZE])
@@ -32,10 +35,9 @@ static bool parse_own_link(struct store *store, struct reader *arguments, struct
         return false;
     }
     if (!link_find(&store->map, name, link)) {
-        return fail(store, "NOLINK the cluster does not follow this source");
+        return fail(store, no_link_error);
     }
-    return link->epoch == (uint64_t)epoch ||
-           fail(store, "FENCED another program has taken over this link");
+    return link->epoch == (uint64_t)epoch || fail(store, fenced_error);
 }
 
 static size_t count_links(const struct map *map)
@@ -100,13 +102,13 @@ static bool start(struct store *store, struct reader *arguments)
     }
     const bool exists = link_find(&store->map, link.name, &old);
     if (!exists && must_exist) {
-        return fail(store, "NOLINK the cluster does not follow this source");
+        return fail(store, no_link_error);
     }
     if (exists && old.keyspace != link.keyspace) {
         return fail(store, "ERR this link belongs to the other keyspace");
     }
     if (count >= 2 && (exists ? old.epoch : 0) != (uint64_t)seen_epoch) {
-        return fail(store, "FENCED another program has taken over this link");
+        return fail(store, fenced_error);
     }
     if (!exists && count_links(&store->map) >= LINKS_COUNT_MAX) {
         return fail_with(store, "ERR a cluster follows at most %d sources", LINKS_COUNT_MAX);
@@ -248,7 +250,7 @@ static void record(struct store *store, struct reader *arguments)
     const struct slice value = reader_sized(arguments);
     const bool needs_link = link[0] != '\0' || !store->is_newer;
     if (needs_link && !link_find(&store->map, link, &(struct source_link){0})) {
-        (void)fail(store, "NOLINK the cluster does not follow this source");
+        (void)fail(store, no_link_error);
     } else if (name.size == 0 || name.size > RECORD_SIZE_MAX || value.size > RECORD_SIZE_MAX) {
         (void)fail_with(store, "ERR a record needs a name; it and the value have at most %d bytes",
                         RECORD_SIZE_MAX);

@@ -181,6 +181,16 @@ bool channel_catch_up(struct channel *channel)
            (!error_is_transient(&reply) || fail_with(channel, &reply));
 }
 
+bool channel_read_level(struct channel *channel, uint64_t *ret_level)
+{
+    struct response info;
+    if (!channel_catch_up(channel) || !channel_call(channel, WORDS("INFO", "migration"), &info)) {
+        return false;
+    }
+    *ret_level = response_info_number(info.text, "migration_feature_level");
+    return true;
+}
+
 static bool find_shard_leader(struct target *target, struct response report,
                               char ret_leader[ADDRESS_SIZE_MAX])
 {
@@ -312,6 +322,14 @@ bool target_read_level(struct target *target, uint64_t *ret_level)
     return true;
 }
 
+bool target_read_current_info(struct target *target, const char *section,
+                              struct response *ret_reply)
+{
+    /* Unlike channel_catch_up, target_demand retries at other servers. */
+    return target_demand(target, WORDS("KV.FOLLOWING"), ret_reply) &&
+           target_demand(target, WORDS("INFO", section), ret_reply);
+}
+
 bool channel_find_change_stream(struct channel *channel, struct buf *name)
 {
     struct response reply;
@@ -349,12 +367,13 @@ bool target_count_keys(struct target *target, uint64_t *ret_count)
 {
     struct response reply;
     struct buf name = {0};
-    /* INFO is local to a server. A read makes that server catch up first. */
-    const bool is_read = target_demand(target, WORDS("KV.FOLLOWING"), &reply) &&
-                         channel_find_change_stream(&target->channel, &name) &&
-                         channel_demand(&target->channel, WORDS("INFO", "keyspace"), &reply);
+    if (!target_read_current_info(target, "keyspace", &reply)) {
+        return false;
+    }
+    const uint64_t count = key_count_in_info(reply.text);
+    const bool is_read = channel_find_change_stream(&target->channel, &name);
     if (is_read) {
-        *ret_count = minus(key_count_in_info(reply.text), name.size > 0);
+        *ret_count = minus(count, name.size > 0);
     }
     buf_done(&name);
     return is_read;

@@ -58,6 +58,9 @@ bool channel_read_directory(struct channel *channel, unsigned *ret_shard,
  * server that lags or has just restarted would report an old feature level, or no shards. */
 bool channel_catch_up(struct channel *channel);
 
+/* Makes a kvapp server catch up, and returns its cluster's feature level. */
+bool channel_read_level(struct channel *channel, uint64_t *ret_level);
+
 /* Connects to the next server that responds and catches up. Tries each server once. */
 bool target_connect(struct target *target);
 
@@ -72,6 +75,10 @@ bool target_demand(struct target *target, const char *const *words, struct respo
 
 /* Reads the cluster's feature level. */
 bool target_read_level(struct target *target, uint64_t *ret_level);
+
+/* Makes a server catch up, and returns a section of its INFO. */
+bool target_read_current_info(struct target *target, const char *section,
+                              struct response *ret_reply);
 
 /* A cut-over stores this in the cluster with etcd's last data, as three u64. */
 struct cut_over_receipt {

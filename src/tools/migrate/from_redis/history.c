@@ -46,10 +46,11 @@ struct inquiry {
 static bool read_history_id(struct channel *site, char ret_id[RUN_ID_SIZE])
 {
     struct response reply;
-    if (!channel_catch_up(site) || !channel_call(site, WORDS("INFO", "migration"), &reply)) {
+    uint64_t level;
+    if (!channel_read_level(site, &level)) {
         return false;
     }
-    if (response_info_number(reply.text, "migration_feature_level") < 12) {
+    if (level < 12) {
         return true;
     }
     if (!channel_call(site, WORDS("KV.FOLLOWING", ""), &reply)) {

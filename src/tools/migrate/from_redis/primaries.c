@@ -133,11 +133,11 @@ struct address_list source_list_servers(const struct shard_row *row)
 /* Older servers do not announce a split in their stream, and then delete the moved keys. */
 static bool check_level(struct channel *server)
 {
-    struct response info;
-    if (!channel_catch_up(server) || !channel_call(server, WORDS("INFO", "migration"), &info)) {
+    uint64_t level;
+    if (!channel_read_level(server, &level)) {
         return false;
     }
-    server->is_refused = response_info_number(info.text, "migration_feature_level") < SPLITS_LEVEL;
+    server->is_refused = level < SPLITS_LEVEL;
     return !server->is_refused ||
            channel_fail(server,
                         "it has shards, or is being split, so it needs feature level %d. Upgrade "

@@ -164,9 +164,7 @@ bool source_find_needed_modules(struct source *source, const char *severity, boo
 {
     struct target *target = &source->migration->target;
     struct response reply = {0};
-    /* INFO is local to a server. A read makes that server catch up first. */
-    if (!target_demand(target, WORDS("KV.FOLLOWING"), &reply) ||
-        !target_demand(target, WORDS("INFO", "replication"), &reply)) {
+    if (!target_read_current_info(target, "replication", &reply)) {
         return migrate_fail_at_target(source->migration);
     }
     uint64_t counts[VALUE_TYPES] = {0};
