@@ -109,6 +109,7 @@ tools_sources = files(
     'import_export/import_keys.c',
     'import_export/import_lz4.c',
     'import_export/import_requests.c',
+    'import_export/load_window.c',
     'indexes/from_info.c',
     'indexes/from_rdb.c',
     'indexes/index_commands.c',

@@ -1,6 +1,5 @@
 /*
- * Small keys are collected, sorted, and sent in batches. Neighbors in the order of keys share tree
- * nodes, so the cluster stores them several times as fast as single keys in random order.
+ * Small keys are collected in a window (load_window.h), and sent in batches.
  *
  *     import_queue ─► window ─sort─► batch: all guards, then all calls ─┬─► every key is imported
  *                                                                       └─► retries ─► single calls
@@ -12,92 +11,33 @@
 #include "tools/import_export/import_keys.h"
 
 #include "base/amounts.h"
-#include "base/compare.h"
 #include "base/memory.h"
 #include "tools/connection/shard_discovery.h"
 
 #include <stdlib.h>
 
 enum {
-    WINDOW_SIZE_MAX = 32 * 1024 * 1024,
     BATCH_SIZE_MAX = 64 * 1024,
     BATCH_KEYS_MAX = LIMIT(200, BATCH_COUNT_MAX / 2),
-    QUEUED_SIZE_MAX = BATCH_SIZE_MAX / 8,        /* of one key's arguments */
     SINGLES_AFTER_FAILURE = 20 * BATCH_KEYS_MAX, /* The next batches would probably fail too. */
-    HEAD_SIZE = 16,
-};
-
-/* A record of the window, with the beginning of what it is sorted by. */
-struct place {
-    uint8_t head[HEAD_SIZE]; /* the database, and the first bytes of the name */
-    const uint8_t *record;
 };
 
 /* A batch in flight. */
 struct batch {
     struct import_keys *keys;
-    struct buf records;
     struct buf commands;
-    size_t key_count;
     size_t command_count;
+    size_t key_count;
+    struct import_load calls[]; /* Their arguments are in `commands`. */
 };
-
-/* ---- records ---- */
-
-/* A record is a struct import_load, followed by the bytes of its arguments. */
-static void put_record(const struct import_load *call, struct buf *out)
-{
-    buf_append(out, call, sizeof *call);
-    buf_append_slice(out, call->arguments);
-}
-
-static struct import_load record_at(const uint8_t *at)
-{
-    struct import_load call;
-    memcpy(&call, at, sizeof call);
-    call.arguments.data = at + sizeof call;
-    call.key.name.data = call.arguments.data + sizeof(uint32_t);
-    return call;
-}
-
-static bool next_record(struct slice *records, struct import_load *ret_call)
-{
-    if (records->size == 0) {
-        return false;
-    }
-    *ret_call = record_at(records->data);
-    *records = slice_after(*records, sizeof *ret_call + ret_call->arguments.size);
-    return true;
-}
-
-static int compare_keys(const struct import_load *a, const struct import_load *b)
-{
-    return a->key.database != b->key.database ? (a->key.database < b->key.database ? -1 : 1)
-                                              : slice_compare(a->key.name, b->key.name);
-}
-
-/* Records of the same key, which only a damaged file has, keep their order. */
-static int compare_places(const void *a, const void *b)
-{
-    const struct place *left = a;
-    const struct place *right = b;
-    int order = compare_bytes(left->head, right->head, HEAD_SIZE);
-    if (order == 0) {
-        const struct import_load calls[] = {record_at(left->record), record_at(right->record)};
-        order = compare_keys(&calls[0], &calls[1]);
-    }
-    return order != 0 ? order : left->record < right->record ? -1 : 1;
-}
 
 /* ---- batches ---- */
 
 /* Whether single calls would fail too, or could write the keys a second time. */
-static bool ends_import(const struct import_keys *keys, int status)
+static bool ends_import(int status)
 {
     switch (status) {
     case KV_ERR_OUTCOME_UNKNOWN:
-        /* After a first split, no shard accepts the retry. Single calls find what is missing. */
-        return shard_known_directory(keys->client) == NULL;
     case KV_ERR_RESULT_GONE:
     case KV_ERR_SESSION_UNKNOWN:
     case KV_ERR_TIMEOUT:
@@ -115,15 +55,16 @@ static void on_reply(void *context, const struct kvapp_reply *reply)
 {
     struct batch *batch = context;
     struct import_keys *keys = batch->keys;
-    struct slice records = buf_slice(&batch->records);
     if (reply->status == 0 && reply->count == batch->command_count) {
-        for (struct import_load call; next_record(&records, &call);) {
-            import_count(keys, IMPORT_DONE, call.key.kind);
+        for (size_t i = 0; i < batch->key_count; i++) {
+            import_count(keys, IMPORT_DONE, batch->calls[i].key.kind);
         }
-    } else if (ends_import(keys, reply->status)) {
+    } else if (ends_import(reply->status)) {
         (void)import_fail_request(keys, reply->status);
     } else {
-        buf_append_slice(&keys->retries, records);
+        for (size_t i = 0; i < batch->key_count; i++) {
+            load_window_add(&keys->retries, &batch->calls[i]);
+        }
         /* A user may lack the permission for guards. */
         keys->singles_left =
             larger(keys->singles_left,
@@ -132,54 +73,68 @@ static void on_reply(void *context, const struct kvapp_reply *reply)
     keys->answers++;
     keys->in_flight -= batch->key_count;
     keys->bytes_in_flight -= batch->commands.size;
-    buf_done(&batch->records);
     buf_done(&batch->commands);
     free(batch);
 }
 
 static bool needs_guard(const struct import_keys *keys, const struct import_load *call)
 {
-    return !keys->replaces || call->expected_revision != 0 || call->seen_revision != 0;
+    return !keys->replaces || import_has_conditions(call);
 }
 
-static void send_batch(struct import_keys *keys, const struct place *places, size_t count)
+/* Copies the calls' arguments into batch->commands. */
+static void encode_batch(struct batch *batch, size_t arguments_size)
 {
-    struct batch *batch = memory_new(1, sizeof *batch);
-    *batch = (struct batch){.keys = keys, .key_count = count, .command_count = count};
-    for (size_t i = 0; i < count; i++) {
-        const struct import_load call = record_at(places[i].record);
-        put_record(&call, &batch->records);
-        batch->command_count += needs_guard(keys, &call);
-    }
-    struct slice records = buf_slice(&batch->records);
+    enum { OVERHEAD_MAX = 128 }; /* of a guard and a call, without the key and the arguments */
+    size_t ends[BATCH_KEYS_MAX];
     size_t left = batch->command_count;
-    for (struct import_load call; next_record(&records, &call);) {
-        if (needs_guard(keys, &call)) {
-            import_put_guard(&call, (int64_t)--left, &batch->commands);
+    (void)buf_reserve(&batch->commands, arguments_size + batch->key_count * OVERHEAD_MAX);
+    for (size_t i = 0; i < batch->key_count; i++) {
+        if (needs_guard(batch->keys, &batch->calls[i])) {
+            import_put_guard(&batch->calls[i], (int64_t)--left, &batch->commands);
         }
     }
-    records = buf_slice(&batch->records);
-    for (struct import_load call; next_record(&records, &call);) {
-        const struct command load = import_load_command(call.arguments, call.key.database);
+    for (size_t i = 0; i < batch->key_count; i++) {
+        const struct import_load *call = &batch->calls[i];
+        const struct command load = import_load_command(call->arguments, call->key.database);
         command_encode_into_batch(&load, &batch->commands);
+        ends[i] = batch->commands.size; /* The arguments are the last part of a call. */
     }
+    for (size_t i = 0; i < batch->key_count; i++) {
+        struct import_load *call = &batch->calls[i];
+        import_move_arguments(call, batch->commands.data + ends[i] - call->arguments.size);
+    }
+}
+
+static void send_batch(struct import_keys *keys, size_t first, size_t count)
+{
+    struct batch *batch = memory_new(1, sizeof *batch + count * sizeof batch->calls[0]);
+    size_t size = 0;
+    *batch = (struct batch){.keys = keys, .command_count = count, .key_count = count};
+    for (size_t i = 0; i < count; i++) {
+        batch->calls[i] = load_window_at(&keys->window, first + i);
+        batch->command_count += needs_guard(keys, &batch->calls[i]);
+        size += batch->calls[i].arguments.size;
+    }
+    encode_batch(batch, size);
     keys->in_flight += count;
     keys->bytes_in_flight += batch->commands.size;
     const struct command command = command_batch(buf_slice(&batch->commands), true);
     (void)client_submit_read(keys->client, &command, KVAPP_READS_DEFAULT, on_reply, batch);
 }
 
-/* Returns how many of these keys the next request takes. */
-static size_t count_batch(const struct import_keys *keys, const struct place *places, size_t count)
+/* Returns how many of the window's keys the next request takes. */
+static size_t count_batch(const struct import_keys *keys, size_t first)
 {
     if (keys->singles_left > 0 || shard_known_directory(keys->client) != NULL) {
         return 1;
     }
-    struct import_load last = record_at(places[0].record);
+    const size_t count_max = least(keys->window.count - first, BATCH_KEYS_MAX);
+    struct import_load last = load_window_at(&keys->window, first);
     size_t taken = 1;
-    for (size_t size = 0; taken < least(count, BATCH_KEYS_MAX) && size < BATCH_SIZE_MAX; taken++) {
-        const struct import_load next = record_at(places[taken].record);
-        if (compare_keys(&last, &next) == 0) {
+    for (size_t size = 0; taken < count_max && size < BATCH_SIZE_MAX; taken++) {
+        const struct import_load next = load_window_at(&keys->window, first + taken);
+        if (import_compare_keys(&last, &next) == 0) {
             break;
         }
         size += next.arguments.size;
@@ -190,7 +145,7 @@ static size_t count_batch(const struct import_keys *keys, const struct place *pl
 
 /* ---- the window ---- */
 
-/* After a failure, the key is reported instead. */
+/* Once the import has failed, it reports the key as not sent. */
 static void send_single(struct import_keys *keys, const struct import_load *call)
 {
     if (!import_submit(keys, call)) {
@@ -200,49 +155,35 @@ static void send_single(struct import_keys *keys, const struct import_load *call
 
 static void send_retries(struct import_keys *keys)
 {
-    struct buf retries = keys->retries; /* More may be added meanwhile. */
-    keys->retries = (struct buf){0};
-    struct slice records = buf_slice(&retries);
-    for (struct import_load call; next_record(&records, &call);) {
+    if (keys->retries.count == 0) {
+        return;
+    }
+    struct load_window retries = keys->retries; /* More may be added meanwhile. */
+    keys->retries = (struct load_window){0};
+    load_window_sort(&retries);
+    for (size_t i = 0; i < retries.count; i++) {
+        const struct import_load call = load_window_at(&retries, i);
         send_single(keys, &call);
     }
-    buf_done(&retries);
-}
-
-static struct place *sort_window(const struct import_keys *keys)
-{
-    struct place *places = memory_new(keys->window_count + 1, sizeof *places);
-    struct slice records = buf_slice(&keys->window);
-    struct import_load call;
-    for (struct place *place = places; (place->record = records.data, next_record(&records, &call));
-         place++) {
-        place->head[0] = (uint8_t)call.key.database;
-        memcpy(place->head + 1, call.key.name.data, least(call.key.name.size, HEAD_SIZE - 1));
-    }
-    qsort(places, keys->window_count, sizeof *places, compare_places);
-    return places;
+    load_window_done(&retries);
 }
 
 bool import_flush(struct import_keys *keys)
 {
-    struct place *places = sort_window(keys);
-    for (size_t done = 0, count; done < keys->window_count; done += count) {
+    load_window_sort(&keys->window);
+    for (size_t done = 0, count; done < keys->window.count; done += count) {
         import_renew(keys);
         send_retries(keys);
-        count = import_wait_for_room(keys)
-                    ? count_batch(keys, places + done, keys->window_count - done)
-                    : 1;
+        count = import_wait_for_room(keys) ? count_batch(keys, done) : 1;
         if (count > 1) {
-            send_batch(keys, places + done, count);
+            send_batch(keys, done, count);
         } else {
-            const struct import_load call = record_at(places[done].record);
+            const struct import_load call = load_window_at(&keys->window, done);
             send_single(keys, &call);
             keys->singles_left -= keys->singles_left > 0;
         }
     }
-    free(places);
-    buf_clear(&keys->window);
-    keys->window_count = 0;
+    load_window_clear(&keys->window);
     send_retries(keys);
     return !keys->has_failed;
 }
@@ -254,12 +195,12 @@ static bool cannot_be_refused(const struct import_load *call)
 
 bool import_queue(struct import_keys *keys, const struct import_load *call)
 {
-    if (call->arguments.size > QUEUED_SIZE_MAX || !cannot_be_refused(call) || keys->has_failed) {
+    if (call->arguments.size > SMALL_LOAD_SIZE_MAX || !cannot_be_refused(call) ||
+        keys->has_failed) {
         return import_submit(keys, call);
     }
-    put_record(call, &keys->window);
-    keys->window_count++;
-    const bool is_full = keys->is_sorted ? keys->window_count == BATCH_KEYS_MAX
-                                         : keys->window.size >= WINDOW_SIZE_MAX;
+    load_window_add(&keys->window, call);
+    const bool is_full = keys->is_sorted ? keys->window.count == BATCH_KEYS_MAX
+                                         : keys->window.records.size >= LOAD_WINDOW_SIZE;
     return !is_full || import_flush(keys);
 }

@@ -171,7 +171,7 @@ bool import_submit(struct import_keys *keys, const struct import_load *load)
     slot->key = load->key;
     slot->key.name.data = slot->arguments.data + sizeof(uint32_t);
     struct command call = import_load_command(buf_slice(&slot->arguments), load->key.database);
-    if (load->expected_revision != 0 || load->seen_revision != 0) {
+    if (import_has_conditions(load)) {
         import_put_guard(load, 1, &slot->guarded);
         command_encode_into_batch(&call, &slot->guarded);
         call = command_batch(buf_slice(&slot->guarded), true);
@@ -408,8 +408,8 @@ static bool end_value(struct importing *importing)
     struct load_arguments *load = &importing->load;
     const uint64_t too_large = load->too_large > 0 ? load->too_large : importing->input->skipped;
     char size[24];
-    (void)snprintf(size, sizeof size, "%" PRIu64, too_large);
     if (too_large > 0) {
+        (void)snprintf(size, sizeof size, "%" PRIu64, too_large);
         importing->result = IMPORT_VALUE_TOO_LARGE;
     } else if (load->count == 0) {
         /* Of a hash with expiring fields, all have expired. */
@@ -470,6 +470,7 @@ bool import_key(struct import_keys *keys, struct rdb_input *input, const struct 
         .key = key,
         .hashing = {.kind = key->kind, .now_ms = clock_wall_ms()},
     };
+    buf_move(&importing.load.arguments, &keys->spare);
     load_arguments_begin(&importing.load);
     const bool may_be_large = key->kind == RDB_KIND_STRING || load_has_large_elements(key->kind);
     input->string_max = may_be_large ? STRING_SIZE_MAX : MEMBER_SIZE_MAX;
@@ -483,6 +484,8 @@ bool import_key(struct import_keys *keys, struct rdb_input *input, const struct 
     if (importing.has_parts) {
         discard_parts(&importing);
     }
+    buf_move(&keys->spare, &importing.load.arguments);
+    buf_reset(&keys->spare, KEPT_SIZE_MAX);
     load_arguments_done(&importing.load);
     buf_done(&importing.unfinished);
     return goes_on && keys->left_behind.size == 0;
@@ -491,7 +494,7 @@ bool import_key(struct import_keys *keys, struct rdb_input *input, const struct 
 bool import_finish(struct import_keys *keys)
 {
     while (import_flush(keys) && wait_for(keys, 0, 0)) {
-        if (keys->retries.size == 0) {
+        if (keys->retries.count == 0) {
             return true;
         }
     }
@@ -507,8 +510,9 @@ bool import_finish(struct import_keys *keys)
 void import_keys_done(struct import_keys *keys)
 {
     buf_done(&keys->left_behind);
-    buf_done(&keys->window);
-    buf_done(&keys->retries);
+    buf_done(&keys->spare);
+    load_window_done(&keys->window);
+    load_window_done(&keys->retries);
     while (keys->free != NULL) {
         struct import_slot *slot = keys->free;
         keys->free = slot->next;

@@ -12,6 +12,7 @@
 
 #include "client/client.h"
 #include "store/encoding/losses.h"
+#include "tools/import_export/load_window.h"
 #include "tools/indexes/index_commands.h"
 #include "types/dump/load.h"
 #include "types/rdb/file.h"
@@ -32,14 +33,6 @@ enum import_result {
     IMPORT_FAILED = IMPORT_RESULTS, /* is not counted: keys->error says why */
 };
 
-/* The KV.LOAD call of a key that needs only one, and its conditions: see struct import_keys. */
-struct import_load {
-    struct rdb_key key;
-    struct slice arguments;
-    uint64_t expected_revision;
-    uint64_t seen_revision;
-};
-
 struct hashing;
 struct import_slot;
 struct importing;
@@ -56,6 +49,7 @@ struct import_keys {
     uint32_t timeout_ms; /* of each request */
     uint64_t now_ms;
     struct importing *importing; /* the value that is being read; NULL: none */
+    struct buf spare;            /* memory for the next value's arguments */
     uint64_t counts[IMPORT_RESULTS];
     uint64_t kinds[RDB_KINDS]; /* how many keys of each type were imported */
     struct losses *losses;     /* gets rounded numbers, and existing keys that differ; or NULL */
@@ -69,9 +63,8 @@ struct import_keys {
     uint32_t shard_count; /* 0: The cluster has no shards. */
 
     /* Keys that are not sent yet: import_batches.c. */
-    struct buf window;
-    size_t window_count;
-    struct buf retries;
+    struct load_window window;
+    struct load_window retries;
     size_t singles_left; /* to send before the next batch */
 
     /* Requests in flight. A batch counts once for each key. */

@@ -109,7 +109,7 @@ static bool send_deletes(struct redis_writer *writer)
 bool redis_writer_flush(struct redis_writer *writer)
 {
     struct import_keys *keys = &writer->keys;
-    if (keys->in_flight + keys->window_count + keys->retries.size > 0) {
+    if (keys->in_flight + keys->window.count + keys->retries.count > 0) {
         (void)import_finish(keys);
     }
     const uint64_t until_ns = clock_now_ns() + LAST_REPLIES_MS * 1000000ULL;
