@@ -1,11 +1,12 @@
 /*
  * Loads the source's RDB file with KV.LOAD. Expired keys and fields are loaded, too, because the
  * stream may extend their TTLs. Until the last transaction, the position is "copy N REPLID", from
- * which a migration cannot resume.
+ * which a migration cannot resume. So the order of keys is free, and small ones are sorted.
  */
 #include "tools/migrate/from_redis/follower.h"
 
 #include "base/escape.h"
+#include "tools/import_export/load_window.h"
 #include "tools/migrate/from_redis/dumps.h"
 #include "tools/migrate/from_redis/indexes.h"
 #include "types/dump/index_record.h"
@@ -13,12 +14,17 @@
 #include "types/rdb/file.h"
 #include "types/rdb/module.h"
 
+/* The keys of a slow source are sent at least this often, so that the cluster shows progress. */
+enum { WINDOW_US_MAX = 500 * 1000 };
+
 struct copy {
     struct follower *follower;
     struct rdb_input input;
     struct rdb_visitor visitor;
     struct load_arguments load;
     struct rdb_sink document_sink; /* passes a JSON text on to `load` */
+    struct load_window window;
+    uint64_t window_begun_us;
     struct buf chunk;
     struct buf indexes; /* a list, which is applied after the keys */
     unsigned database;
@@ -35,6 +41,46 @@ static bool submit(struct follower *follower)
                    follower->position.id);
     loss_writer_flush(&follower->writer);
     return applier_submit(&follower->base.applier, position);
+}
+
+static bool add_load(struct follower *follower, unsigned database, struct slice call)
+{
+    struct applier *applier = &follower->base.applier;
+    struct reader arguments = reader_of(call);
+    struct buf *out = applier_add_in(applier, database);
+    request_begin(out, 1 + reader_count_sized(arguments));
+    request_add(out, slice_of_string("KV.LOAD"));
+    while (arguments.left > 0) {
+        request_add(out, reader_sized(&arguments));
+    }
+    return !applier_is_full(applier) || (submit(follower) && follower_poll(follower));
+}
+
+static uint64_t now_us(const struct copy *copy)
+{
+    return io_now_us(copy->follower->feed.channel.io);
+}
+
+static bool send_window(struct copy *copy)
+{
+    bool is_sent = true;
+    load_window_sort(&copy->window);
+    for (size_t i = 0; is_sent && i < copy->window.count; i++) {
+        const struct import_load call = load_window_at(&copy->window, i);
+        is_sent = add_load(copy->follower, call.key.database, call.arguments);
+    }
+    load_window_clear(&copy->window);
+    return is_sent;
+}
+
+/* The links of a sharded source copy at the same time, so they share the memory of one window. */
+static bool send_window_if_due(struct copy *copy)
+{
+    const size_t size_max = LOAD_WINDOW_SIZE / copy->follower->source->count;
+    return copy->window.count == 0 ||
+           (copy->window.records.size < size_max &&
+            now_us(copy) < copy->window_begun_us + WINDOW_US_MAX) ||
+           send_window(copy);
 }
 
 static bool await_more(struct follower *follower)
@@ -54,8 +100,8 @@ static struct slice on_more(struct rdb_input *input)
     struct copy *copy = CONTAINER_OF(input, struct copy, input);
     struct follower *follower = copy->follower;
     buf_clear(&copy->chunk);
-    while (follower_poll(follower) && !feed_read_rdb(&follower->feed, &copy->chunk) &&
-           await_more(follower)) {
+    while (follower_poll(follower) && send_window_if_due(copy) &&
+           !feed_read_rdb(&follower->feed, &copy->chunk) && await_more(follower)) {
     }
     copy->is_cut_off = copy->chunk.size == 0 && follower->feed.awaits_rdb;
     return buf_slice(&copy->chunk);
@@ -64,18 +110,21 @@ static struct slice on_more(struct rdb_input *input)
 static bool on_part(struct load_arguments *load)
 {
     struct copy *copy = CONTAINER_OF(load, struct copy, load);
-    struct applier *applier = &copy->follower->base.applier;
-    struct reader arguments = reader_of(buf_slice(&load->arguments));
-    if (copy->is_key_lost) {
-        return true;
+    return copy->is_key_lost ||
+           add_load(copy->follower, copy->database, buf_slice(&load->arguments));
+}
+
+static bool end_key(struct copy *copy, const struct rdb_key *key)
+{
+    struct load_arguments *load = &copy->load;
+    const bool is_whole = load->part_count == load->count;
+    if (copy->is_key_lost || !is_whole || load->arguments.size > SMALL_LOAD_SIZE_MAX) {
+        return on_part(load);
     }
-    struct buf *out = applier_add_in(applier, copy->database);
-    request_begin(out, 1 + reader_count_sized(arguments));
-    request_add(out, slice_of_string("KV.LOAD"));
-    while (arguments.left > 0) {
-        request_add(out, reader_sized(&arguments));
-    }
-    return !applier_is_full(applier) || submit(copy->follower);
+    copy->window_begun_us = copy->window.count == 0 ? now_us(copy) : copy->window_begun_us;
+    load_window_add(&copy->window,
+                    &(struct import_load){.key = *key, .arguments = buf_slice(&load->arguments)});
+    return send_window_if_due(copy);
 }
 
 static bool on_document(struct rdb_sink *sink, const struct slice *strings, size_t count)
@@ -142,7 +191,7 @@ static bool on_key(struct rdb_visitor *visitor, struct rdb_input *input, const s
         return refuse_key(copy, key, "one of its elements exceeds the size limits");
     }
     copy->follower->base.key_count++;
-    return is_read && (copy->load.part_count == 0 || on_part(&copy->load));
+    return is_read && (copy->load.part_count == 0 || end_key(copy, key));
 }
 
 static bool on_function(struct rdb_visitor *visitor, struct slice text)
@@ -263,7 +312,7 @@ static bool load(struct copy *copy)
                             copy->input.error, copy->input.cure == NULL ? "" : "; ",
                             copy->input.cure == NULL ? "" : copy->input.cure);
     }
-    return await_whole_file(follower);
+    return send_window(copy) && await_whole_file(follower);
 }
 
 bool follower_load_file(struct follower *follower)
@@ -282,6 +331,7 @@ bool follower_load_file(struct follower *follower)
     const bool is_loaded = load(&copy) && (follower->base.is_secondary || add_indexes(&copy));
     buf_done(&copy.indexes);
     load_arguments_done(&copy.load);
+    load_window_done(&copy.window);
     buf_done(&copy.chunk);
     return is_loaded && submit(follower);
 }
