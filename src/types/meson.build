@@ -3,6 +3,7 @@ types_row_sources = files(
     'bitmap/bitfield.c',
     'bitmap/bitmap.c',
     'bitmap/bitop.c',
+    'bitmap/popcount.c',
     'bloom/bloom.c',
     'bloom/bloom_chunks.c',
     'bloom/bloom_commands.c',

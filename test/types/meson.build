@@ -1,7 +1,7 @@
 foreach file : [
     'test_bloom.c', 'test_geo.c', 'test_hyperloglog.c', 'test_kv_changes.c',
     'test_kv_collections.c', 'test_kv_hash_expiry.c', 'test_kv_hash_model.c', 'test_kv_load.c',
-    'test_regex.c', 'test_sorted_set.c', 'test_sorted_set_algebra.c',
+    'test_popcount.c', 'test_regex.c', 'test_sorted_set.c', 'test_sorted_set_algebra.c',
     'json/test_cbor.c',
 ]
     program = executable(fs.stem(file), file, dependencies: [state, cmocka])

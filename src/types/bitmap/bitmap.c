@@ -5,10 +5,10 @@
 #include "types/bitmap/bitmap.h"
 #include "base/amounts.h"
 #include "base/limits.h"
-#include "base/vectorized.h"
 #include "store/commands/arguments.h"
 #include "store/commands/call_numbers.h"
 #include "store/commands/operations.h"
+#include "types/bitmap/popcount.h"
 #include "types/effects/verbatim.h"
 
 /* ---- one bit ---- */
@@ -191,31 +191,14 @@ static uint8_t byte_within(struct slice value, size_t byte, const struct bit_ran
     return (uint8_t)bits;
 }
 
-enum { LANES = 4, STRIPE_SIZE = LANES * sizeof(uint64_t) };
-
-/* With one sum, each addition would wait for the one before it. */
-VECTORIZED static uint64_t count_stripes(const uint8_t *bytes, size_t count)
-{
-    uint64_t sums[LANES] = {0};
-    for (size_t i = 0; i < count; i++, bytes += STRIPE_SIZE) {
-        for (size_t lane = 0; lane < LANES; lane++) {
-            sums[lane] += (uint64_t)__builtin_popcountll(get_u64(bytes + lane * sizeof(uint64_t)));
-        }
-    }
-    return sums[0] + sums[1] + sums[2] + sums[3];
-}
-
 static uint64_t count_piece(struct slice value, const struct bit_range *range)
 {
     const size_t first = (size_t)(range->first / 8);
     const size_t last = (size_t)((range->end - 1) / 8);
-    const size_t size = last + 1 - first;
-    uint8_t rest[STRIPE_SIZE] = {0};
-    memcpy(rest, value.data + first + size - size % STRIPE_SIZE, size % STRIPE_SIZE);
     /* Whole bytes are counted, and then the bits outside the range are subtracted. */
     const unsigned before = value.data[first] ^ byte_within(value, first, range);
     const unsigned after = last > first ? value.data[last] ^ byte_within(value, last, range) : 0;
-    return count_stripes(value.data + first, size / STRIPE_SIZE) + count_stripes(rest, 1) -
+    return popcount_bytes(slice_of(value.data + first, last + 1 - first)) -
            (uint64_t)__builtin_popcount(before << 8 | after);
 }
 
