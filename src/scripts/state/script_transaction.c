@@ -26,6 +26,7 @@
 #include "store/commands/call.h"
 #include "store/commands/operations.h"
 #include "store/executor/fork_notes.h"
+#include "store/executor/prefetch.h"
 #include "store/kv/kv.h"
 
 /* What the requests of a pipeline may do together. */
@@ -228,6 +229,25 @@ static bool is_much(const struct script_state *state, uint64_t steps, size_t rep
            state->messages.size > PIPELINE_SIZE;
 }
 
+/* Prefetches the first key of each of the next scripts. Returns the requests that follow them. */
+static struct reader prefetch_scripts(const struct map *map, struct reader requests)
+{
+    struct slice keys[PREFETCH_MAX];
+    size_t count = 0;
+    unsigned database = 0;
+    for (size_t seen = 0; seen < PREFETCH_MAX && requests.left > 0; seen++) {
+        struct script_request script;
+        if (script_request_decode(reader_sized(&requests), &script) == 0 && script.key_count > 0 &&
+            (count == 0 || script.caller.database == database)) {
+            struct reader strings = reader_of(script.strings);
+            database = script.caller.database;
+            keys[count++] = reader_sized(&strings);
+        }
+    }
+    prefetch_keys(map, database, keys, count);
+    return requests;
+}
+
 /*
  * Runs the requests of a pipeline until they have done much. One that was stopped, or does much
  * behind others, runs again as the first of the next pipeline; those before it keep their effects.
@@ -242,7 +262,11 @@ static bool run_pipeline(struct execution *execution, struct slice pipeline)
     const size_t begin = replies->size;
     const uint64_t steps = state->steps;
     bool is_full = false;
+    size_t unprefetched_size = prefetch_is_useful(kv_map(state->kv)) ? SIZE_MAX : 0;
     for (struct reader requests = script_outer_parts(pipeline); requests.left > 0 && !is_full;) {
+        if (requests.left <= unprefetched_size) {
+            unprefetched_size = prefetch_scripts(kv_map(state->kv), requests).left;
+        }
         const struct slice request = reader_sized(&requests);
         const size_t before = replies->size;
         const size_t messages = state->messages.size;

@@ -34,15 +34,19 @@ static void flush_elements(struct lookups *lookups)
     lookups->element_count = 0;
 }
 
+void prefetch_keys(const struct map *map, unsigned database, const struct slice keys[],
+                   size_t count)
+{
+    for (size_t i = 0; map->notes_usage && i < count; i++) {
+        usage_prefetch(map->usage, database, keys[i]);
+    }
+    elements_prefetch(&map_items(map, database)->elements, keys, count);
+}
+
 static void flush(struct lookups *lookups)
 {
-    const struct map *map = lookups->map;
     flush_elements(lookups);
-    for (size_t i = 0; map->notes_usage && i < lookups->key_count; i++) {
-        usage_prefetch(map->usage, lookups->database, lookups->keys[i]);
-    }
-    elements_prefetch(&map_items(map, lookups->database)->elements, lookups->keys,
-                      lookups->key_count);
+    prefetch_keys(lookups->map, lookups->database, lookups->keys, lookups->key_count);
     lookups->key_count = 0;
 }
 

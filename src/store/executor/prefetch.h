@@ -17,6 +17,10 @@ enum { PREFETCH_SHORT_BATCH_SIZE = 256 }; /* bytes of commands */
 /* Whether the data is large enough that prefetching can pay off. */
 bool prefetch_is_useful(const struct map *map);
 
+/* Prefetches at most PREFETCH_MAX keys. */
+void prefetch_keys(const struct map *map, unsigned database, const struct slice keys[],
+                   size_t count);
+
 /* Prefetches for the first of these encoded commands, which may be unchecked. Returns how many need
  * no further prefetching: at least one, if there is any. */
 size_t prefetch_entries(const struct map *map, const struct slice commands[], size_t count);

@@ -18,17 +18,17 @@
 #include "base/amounts.h"
 #include "base/assert.h"
 #include "base/pause.h"
+#include "base/prefetch.h"
 
 enum {
     /* The images of scripts may take a part of the free memory, within these bounds. */
     IMAGES_PARTS = 16,
     IMAGES_SIZE_MIN = 8 * 1024 * 1024,
     IMAGES_SIZE_MAX = 256 * 1024 * 1024,
-    CACHE_LINE_SIZE = 64,
     TOP_OFFSET = 4,
     CODE_BEGIN_OFFSET = 8,
     CODE_END_OFFSET = 12,
-    IMAGE_OVERHEAD = 16 + CACHE_LINE_SIZE,
+    IMAGE_OVERHEAD = 16 + CACHE_LINE,
     /* Bytecode repeats the name of an upvalue in each function, so it can be huge. */
     BYTECODE_SIZE_MAX = 2 * 1024 * 1024,
     LOADED_CHUNK_SIZE = 4096, /* bytes of bytecode between two pause points */
@@ -43,7 +43,7 @@ static size_t image_size(const struct run *run)
  * memcpy is 20 times slower on some AMD processors if the two are a few bytes out of step. */
 static size_t content_offset(const uint8_t *image)
 {
-    return IMAGE_OVERHEAD - ((uintptr_t)image + IMAGE_OVERHEAD) % CACHE_LINE_SIZE;
+    return IMAGE_OVERHEAD - ((uintptr_t)image + IMAGE_OVERHEAD) % CACHE_LINE;
 }
 
 static void save_image(const struct run *run, uint8_t *image)
