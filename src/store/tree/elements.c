@@ -52,7 +52,7 @@ static inline void prefetch_node(const void *from)
     }
 }
 
-/* The size of the leaf is not known yet. */
+/* Loads a fixed number of bytes, because reading the leaf's size would wait for memory. */
 static inline void prefetch_leaf(const struct elements_node *node)
 {
 #pragma GCC unroll 16
@@ -290,6 +290,10 @@ bool elements_next_leaf(struct elements_place *place)
         place->slots[depth] = 0;
         node = inner_of(node)->children[0];
     }
+    const struct elements_inner *parent = inner_of(place->nodes[depth - 1]);
+    if (place->slots[depth - 1] + 1u < parent->node.count) { /* The walk probably continues. */
+        prefetch_leaf(parent->children[place->slots[depth - 1] + 1]);
+    }
     pause_point((size_t)leaf_of(node)->size / PAUSE_COPIED_BYTES); /* An element may be long. */
     enter_leaf(place, depth, node);
     return true;
@@ -307,6 +311,14 @@ static inline const uint8_t *read_at(const struct elements *elements, struct ele
         bytes = elements_leaf_bytes(elements, place);
     }
     return element_read(bytes.data + place->offset, elements->has_values, ret_element);
+}
+
+/* Moves the place past its element, which ends at `end`. */
+static inline void advance(const struct elements *elements, struct elements_place *place,
+                           const uint8_t *end)
+{
+    place->offset = (uint32_t)(end - elements_leaf_bytes(elements, place).data);
+    place->index++;
 }
 
 bool elements_at(const struct elements *elements, struct elements_place *place,
@@ -329,8 +341,7 @@ bool elements_next(const struct elements *elements, struct elements_place *place
 {
     const uint8_t *end = read_at(elements, place, ret_element);
     if (end != NULL) {
-        place->offset = (uint32_t)(end - elements_leaf_bytes(elements, place).data);
-        place->index++;
+        advance(elements, place, end);
     }
     return end != NULL;
 }
@@ -344,8 +355,7 @@ bool elements_reach(const struct elements *elements, struct elements_place *plac
         if (end == NULL || slice_compare_inline(ret_element->key, key) >= 0) {
             return end != NULL;
         }
-        place->offset = (uint32_t)(end - elements_leaf_bytes(elements, place).data);
-        place->index++;
+        advance(elements, place, end);
     }
     (void)elements_find(elements, key, place);
     return elements_at(elements, place, ret_element);

@@ -100,8 +100,8 @@ void elements_seek(const struct elements *elements, uint64_t rank,
 /* Returns how many elements are before the place. */
 uint64_t elements_rank(const struct elements *elements, const struct elements_place *place);
 
-/* Less data mostly stays in the CPU cache, so prefetching it would not pay off. */
-enum { CACHED_MEMORY_MAX = LIMIT(2 * 1024 * 1024, 2048) };
+/* A tree up to this size stays in the L2 cache, so prefetching would not pay off. */
+enum { CACHED_MEMORY_MAX = LIMIT(256 * 1024, 2048) };
 
 static inline bool elements_exceed_cache(const struct elements *elements)
 {

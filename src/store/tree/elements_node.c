@@ -168,7 +168,7 @@ struct elements_node *leaf_new(struct slice bytes, size_t count, unsigned holds)
 }
 
 /* Copies a leaf into a smaller or larger one instead of using realloc(): so the allocator gets
- * whole leaves back, not many small pieces. The caller has already set the new count. */
+ * whole leaves back, not many small pieces. */
 struct elements_node *leaf_splice(struct elements_node *node, size_t offset, size_t old_size,
                                   size_t new_size)
 {

@@ -65,7 +65,8 @@ struct __attribute__((packed)) leaf_trailer {
     uint8_t indexes[WAYPOINTS];
 };
 
-STATIC_CHECK((WAYPOINTS - 1) * sizeof(uint16_t) >= sizeof(uint64_t), "a hash is no waypoint");
+STATIC_CHECK((WAYPOINTS - 1) * sizeof(uint16_t) >= sizeof(uint64_t),
+             "the hash does not overlap the last offset, which tells whether there are waypoints");
 
 struct elements_inner {
     struct elements_node node;
@@ -150,7 +151,8 @@ static inline struct elements_leaf *leaf_of(const struct elements_node *node)
 struct elements_node *leaf_new(struct slice bytes, size_t count, unsigned holds);
 
 /* Replaces `old_size` bytes at `offset` by `new_size` uninitialised ones. Returns the leaf, which
- * may have moved and then has no waypoints. The leaf has one reference. */
+ * may have moved and then has no waypoints. The leaf has one reference, and already has its new
+ * count. */
 struct elements_node *leaf_splice(struct elements_node *node, size_t offset, size_t old_size,
                                   size_t new_size);
 
