@@ -6,7 +6,7 @@
 #ifndef BASE_VECTORIZED_H
 #define BASE_VECTORIZED_H
 
-/* The choice is made before ThreadSanitizer has started, which would crash it. */
+/* The loader runs the resolver before ThreadSanitizer is initialized, so it would crash. */
 #if defined(__x86_64__) && !defined(__SANITIZE_THREAD__)
 #define VECTORIZED __attribute__((target_clones("arch=x86-64-v3", "default")))
 #else

@@ -211,9 +211,9 @@ static bool change_field(struct store *store, struct string_value *value,
 
 /* ---- commands ---- */
 
-/* A large string is changed as a copy, which is dropped if it outgrows the memory budget. That
- * copies whole blocks, so this returns true if it can be changed in place: no write can
- * need memory, and no other key or snapshot shares it. */
+/* Returns true if a large string can be changed in place: no write needs memory, and no other key
+ * or snapshot shares its blocks. Otherwise the command works on a copy, which it can drop if that
+ * outgrows the memory budget. */
 static bool prepare_patch(struct store *store, struct item_place *place,
                           const struct string_value *value, struct reader arguments)
 {

@@ -31,7 +31,7 @@ extern const struct load_hooks load_hooks;
  * second number. */
 bool load_has_producers(struct reader arguments);
 
-/* Whether neither the expiry nor the elements in these arguments can cause an error. */
+/* Whether a call with these arguments can only fail because its key exists. */
 bool load_is_infallible(struct reader arguments);
 
 /* Whether a call with these arguments has the mode MORE. */

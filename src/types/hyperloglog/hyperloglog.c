@@ -97,8 +97,8 @@ static enum hyperloglog_change raise_dense(struct buf *value, unsigned index, ui
 typedef uint8_t group_bytes __attribute__((vector_size(GROUP_REGISTERS)));
 typedef uint32_t group_words __attribute__((vector_size(GROUP_REGISTERS)));
 
-/* Gives each three bytes a word, and then each of their four registers a byte. A load begins before
- * its group, so that it never passes the end of the counter. */
+/* Three bytes hold four 6-bit registers. They are moved to a 32-bit lane, and there spread to one
+ * byte per register. A load begins before its group, so that it stays within the counter. */
 VECTORIZED static void merge_dense(const uint8_t *dense, uint8_t *registers)
 {
     uint8_t ranks[HYPERLOGLOG_REGISTERS];

@@ -25,8 +25,8 @@ struct combined_set {
     bool is_small;         /* and its elements are in the order of their scores. */
     uint16_t next;         /* for a merge: how many members of a small sorted set were read */
     const uint16_t *order; /* and where these are, in their order */
-    struct elements_place
-        *place;   /* of the next member of a set that is not small, if it is read in order */
+    /* If a large set is read in order: where its next member is. */
+    struct elements_place *place;
     double score; /* for a union: of the member that was read last */
 };
 
