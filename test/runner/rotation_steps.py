@@ -27,7 +27,7 @@ ESTIMATES_S = {
     "races": 500, "scale": SCALE_S, "fuzz": FUZZ_S, "static": 700, "accept": 300,
     "accept_arm64": 1200, "accept_backlogs": 5200, "accept_cache": 1200, "accept_cgroup2": 2300,
     "accept_etcd_suites": 1000, "accept_rewind": 1600, "accept_witness_outage": 2900,
-    "accept_packages": 1500,
+    "accept_packages": 1500, "speed": 700,
 }
 # The steps that write to one directory or package cache.
 RESOURCES = {
@@ -127,6 +127,8 @@ def steps_by_kind(seed: int) -> list[Step]:
              lambda: end_to_end("test/accept/test_threads.py") | runner()
              | matching("test/io/*", "*/test_vector_index.c", "test/tidy/races.txt")),
         Step("scale", "scale --budget %d" % SCALE_S, partial(end_to_end, "test/scale/at_scale.py")),
+        Step("speed", "bench --commands --regressions --seed %d" % seed,
+             partial(end_to_end, "test/bench/commands/commands.py"), alone=True),
         *(Step("static_" + processor, "static " + processor,
                lambda: product() | {"deploy/static.sh", "deploy/train.py"})
           for processor in ("x86_64", "aarch64")),
