@@ -52,6 +52,12 @@ static inline bool key_note_is_open(const struct key_note *note)
     return note->state == KEY_OPEN || note->state == KEY_CONFLICT;
 }
 
+/* Whether this process has written the key, and the log shows a write of undo. */
+static inline bool key_note_was_sent(const struct key_note *note)
+{
+    return note->has_own && note->attempts > 0;
+}
+
 struct affected_keys {
     struct store *intended;
     struct store *old;

@@ -28,15 +28,35 @@ bool key_is_synonym_list(struct key_name key)
     return key.database == INDEXES_DATABASE && key.name.data[0] == CATALOG_SYNONYMS;
 }
 
-const struct item *key_value_find(const struct map *map, struct key_name key, uint64_t time_ms,
-                                  struct item *room)
+const struct item *key_value_if_live(const struct item *item, uint64_t time_ms)
 {
-    const struct item *item = map_find_stored(map, key.database, key.name, room);
     if (item == NULL || item_earliest(item) > time_ms) {
         return item;
     }
     const bool has_expired = item->facts.expires_ms != 0 && item->facts.expires_ms <= time_ms;
     return !has_expired && has_fields(item, time_ms) ? item : NULL;
+}
+
+const struct item *key_value_find(const struct map *map, struct key_name key, uint64_t time_ms,
+                                  struct item *room)
+{
+    return key_value_if_live(map_find_stored(map, key.database, key.name, room), time_ms);
+}
+
+const struct item *key_finder_find(struct key_finder *finder, const struct map *map,
+                                   struct key_name key, struct item *room)
+{
+    const struct items *items = map_items(map, key.database);
+    struct element element;
+    if (finder->items != items) {
+        finder->items = items;
+        items_seek(items, key.name, &finder->place);
+    }
+    if (!elements_reach(&items->elements, &finder->place, key.name, &element) ||
+        !slice_equal(element.key, key.name)) {
+        return NULL;
+    }
+    return items_next(items, &finder->place, room);
 }
 
 void key_value_store(struct map *map, struct key_name key, const struct item *item,

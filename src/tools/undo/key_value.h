@@ -19,9 +19,23 @@ static inline enum value_type key_value_type(const struct item *item)
 /* Whether the key is the synonym list of a search index. */
 bool key_is_synonym_list(struct key_name key);
 
+/* Returns the item, which may be NULL, unless it has expired by this cluster time. */
+const struct item *key_value_if_live(const struct item *item, uint64_t time_ms);
+
 /* Returns NULL if the key does not exist, or has expired by this cluster time. */
 const struct item *key_value_find(const struct map *map, struct key_name key, uint64_t time_ms,
                                   struct item *room);
+
+/* Finds keys in ascending order, each by a few steps from the previous one. Set `items` to NULL
+ * before the first key, and whenever the map has changed. */
+struct key_finder {
+    const struct items *items;
+    struct elements_place place;
+};
+
+/* As map_find_stored. */
+const struct item *key_finder_find(struct key_finder *finder, const struct map *map,
+                                   struct key_name key, struct item *room);
 
 /* Stores the item's value and revisions, with this expiry. */
 void key_value_store(struct map *map, struct key_name key, const struct item *item,

@@ -96,7 +96,7 @@ static bool is_unwanted_list(const struct plan *plan, const struct planned_key *
 static enum outcome decide_unwanted_list(const struct plan *plan, const struct planned_key *key)
 {
     if (key->present == NULL) {
-        return key->note.has_own && key->note.attempts > 0 ? OUTCOME_RESTORED : OUTCOMES;
+        return key_note_was_sent(&key->note) ? OUTCOME_RESTORED : OUTCOMES;
     }
     const enum outcome earlier = outcome_of_attempts(plan, &key->note);
     return earlier == OUTCOMES ? OUTCOME_OVERWRITTEN : earlier;
@@ -110,9 +110,6 @@ static enum outcome decide_conflict(const struct plan *plan, struct planned_key 
 
 static enum outcome decide_restored(const struct planned_key *key)
 {
-    if (key->note.has_own && key->note.attempts > 0) {
-        return OUTCOME_RESTORED;
-    }
     return key->present != NULL && key->present->facts.modify == key->note.restored_revision
                ? OUTCOME_SAME
                : OUTCOME_CHANGED;
@@ -128,9 +125,9 @@ static enum outcome decide_stranded(const struct plan *plan, struct planned_key 
 }
 
 /* Returns OUTCOMES for a key that existed only during the mistake, or is another shard's. */
-static enum outcome decide(const struct plan *plan, struct planned_key *key)
+static enum outcome decide(const struct plan *plan, struct plan_cursor *cursor,
+                           struct planned_key *key)
 {
-    const struct map *intended = &plan->tracker->keys.intended->map;
     const struct key_note *note = &key->note;
     const enum key_home home = moved_keys_find(plan->moved, plan->present, key->key, note->first);
     if (home != KEY_IS_HERE) {
@@ -139,8 +136,12 @@ static enum outcome decide(const struct plan *plan, struct planned_key *key)
     if (note->state == KEY_EXPIRED) {
         return OUTCOME_EXPIRED;
     }
+    if (note->state == KEY_RESTORED && key_note_was_sent(note)) {
+        return OUTCOME_RESTORED;
+    }
     const uint64_t time_ms = plan->present->time_ms;
-    key->present = key_value_find(plan->present, key->key, time_ms, &key->rooms[1]);
+    key->present = key_value_if_live(
+        key_finder_find(&cursor->present, plan->present, key->key, &key->rooms[1]), time_ms);
     if (note->state == KEY_RESTORED) {
         return decide_restored(key);
     }
@@ -150,14 +151,14 @@ static enum outcome decide(const struct plan *plan, struct planned_key *key)
     if (note->is_permanent) {
         return decide_conflict(plan, key);
     }
-    key->intended =
-        key_value_find(intended, key->key, larger(time_ms, plan->now_ms), &key->rooms[0]);
+    const struct item *stored = key_finder_find(
+        &cursor->intended, &plan->tracker->keys.intended->map, key->key, &key->rooms[0]);
+    key->intended = key_value_if_live(stored, larger(time_ms, plan->now_ms));
     if (key->intended == NULL && is_unwanted_list(plan, key)) {
         return decide_unwanted_list(plan, key);
     }
     if (key->intended == NULL) {
-        const bool has_expired = key_value_find(intended, key->key, 0, &key->rooms[0]) != NULL;
-        return has_expired ? OUTCOME_EXPIRED : decide_without_value(plan, key);
+        return stored != NULL ? OUTCOME_EXPIRED : decide_without_value(plan, key);
     }
     if (note->state != KEY_CONFLICT) {
         return decide_write(plan, key);
@@ -167,19 +168,31 @@ static enum outcome decide(const struct plan *plan, struct planned_key *key)
     return is_mended ? OUTCOME_WRITTEN : decide_conflict(plan, key);
 }
 
-bool plan_next(const struct plan *plan, struct key_cursor *cursor, struct planned_key *ret_key)
+bool plan_next(const struct plan *plan, struct plan_cursor *cursor, struct planned_key *ret_key)
 {
+    if (cursor->generation != plan->tracker->generation) {
+        cursor->generation = plan->tracker->generation;
+        cursor->intended.items = NULL;
+        cursor->present.items = NULL;
+    }
     do {
-        *ret_key = (struct planned_key){0};
-        if (!key_cursor_next(cursor, &plan->tracker->keys, &ret_key->key, &ret_key->note)) {
+        if (!key_cursor_next(&cursor->notes, &plan->tracker->keys, &ret_key->key, &ret_key->note)) {
             return false;
         }
-        ret_key->outcome = decide(plan, ret_key);
+        ret_key->intended = NULL;
+        ret_key->present = NULL;
+        ret_key->lease_ttl = 0;
+        ret_key->outcome = decide(plan, cursor, ret_key);
     } while (ret_key->outcome == OUTCOMES);
     if (outcome_is_lost(ret_key->outcome) && settled_keys_have(&plan->settled, ret_key->key)) {
         ret_key->outcome = OUTCOME_SETTLED;
     }
     return true;
+}
+
+void plan_cursor_done(struct plan_cursor *cursor)
+{
+    key_cursor_done(&cursor->notes);
 }
 
 static bool is_plain_string(const struct planned_key *key)
@@ -199,7 +212,7 @@ static bool may_have_id(const struct planned_key *key)
 
 bool plan_is_blocked(const struct plan *plan)
 {
-    struct key_cursor cursor = {0};
+    struct plan_cursor cursor = {0};
     bool has_conflict = false;
     bool may_damage = plan->is_part;
     for (struct planned_key key; !(has_conflict && may_damage) && plan_next(plan, &cursor, &key);) {
@@ -210,7 +223,7 @@ bool plan_is_blocked(const struct plan *plan)
             may_damage |= may_have_id(&key);
         }
     }
-    key_cursor_done(&cursor);
+    plan_cursor_done(&cursor);
     return has_conflict && may_damage;
 }
 

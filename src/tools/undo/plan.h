@@ -64,8 +64,18 @@ struct planned_key {
     struct item rooms[2];
 };
 
+/* Walks the notes, the intended values and the cluster's keys side by side. The replay may continue
+ * between two steps. A zeroed struct starts at the first key. */
+struct plan_cursor {
+    struct key_cursor notes;
+    struct key_finder intended;
+    struct key_finder present;
+    uint64_t generation; /* the tracker's, at the last step */
+};
+
 /* Returns false after the last key. */
-bool plan_next(const struct plan *plan, struct key_cursor *cursor, struct planned_key *ret_key);
+bool plan_next(const struct plan *plan, struct plan_cursor *cursor, struct planned_key *ret_key);
+void plan_cursor_done(struct plan_cursor *cursor);
 
 /* Whether a conflict is not settled, so that undo must not write anything. The only exception: a
  * client has read and then set a string, and nothing to restore can have an id from it. */

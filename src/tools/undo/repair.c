@@ -147,7 +147,7 @@ static void keep_tombstones(struct repair *repair, struct key_name key)
 /* Makes sure that the plan is not older than the tombstones. */
 static void begin_tombstones(struct repair *repair)
 {
-    struct key_cursor cursor = {0};
+    struct plan_cursor cursor = {0};
     struct planned_key key;
     bool has_key = false;
     while (!has_key && plan_next(repair->plan, &cursor, &key)) {
@@ -158,7 +158,7 @@ static void begin_tombstones(struct repair *repair)
         keep_tombstones(repair, key.key);
         follow(repair, true);
     }
-    key_cursor_done(&cursor);
+    plan_cursor_done(&cursor);
 }
 
 /* ---- rounds ---- */
@@ -185,15 +185,18 @@ static bool take_room(struct repair *repair, const struct planned_key *key)
     return !repair->is_full;
 }
 
-static void write_keys(struct repair *repair, enum phase phase, bool only_corrects)
+/* Returns the next phase that may have keys to write, or PHASES. */
+static enum phase write_keys(struct repair *repair, enum phase phase, bool only_corrects)
 {
-    struct key_cursor cursor = {0};
+    struct plan_cursor cursor = {0};
     struct planned_key key;
+    enum phase next = PHASES;
     bool is_accepted = true;
     while (is_accepted && !repair->is_full && (only_corrects || !is_stopping(repair)) &&
            plan_next(repair->plan, &cursor, &key)) {
-        if (!outcome_is_write(key.outcome) || phase_of(&key) != phase ||
-            (only_corrects ? !key.note.has_own : !take_room(repair, &key))) {
+        const enum phase found = outcome_is_write(key.outcome) ? phase_of(&key) : PHASES;
+        next = phase < found && found < next ? found : next;
+        if (found != phase || (only_corrects ? !key.note.has_own : !take_room(repair, &key))) {
             continue;
         }
         const bool is_written = key.key.database == ETCD_KEYS_DATABASE
@@ -212,9 +215,11 @@ static void write_keys(struct repair *repair, enum phase phase, bool only_correc
             follow(repair, false);
         }
     }
-    key_cursor_done(&cursor);
+    plan_cursor_done(&cursor);
     (void)redis_writer_flush(repair->redis);
     (void)etcd_writer_flush(repair->etcd);
+    /* After a write, the pass may have ended early, or the log may have changed the plan. */
+    return repair->count == 0 ? next : phase + 1;
 }
 
 /* Writes the first phase that has anything left, and returns whether there was one. */
@@ -224,8 +229,8 @@ static bool run_round(struct repair *repair, bool only_corrects)
     repair->growth = 0;
     repair->count = 0;
     repair->is_full = false;
-    for (enum phase phase = 0; phase < PHASES && (repair->count == 0 || only_corrects); phase++) {
-        write_keys(repair, phase, only_corrects);
+    for (enum phase phase = 0; phase < PHASES && (repair->count == 0 || only_corrects);) {
+        phase = write_keys(repair, phase, only_corrects);
     }
     if (repair->count > 0 && repair->follows) {
         follow(repair, true);

@@ -213,7 +213,7 @@ static void put_intended_value(const struct plan *plan, const struct planned_key
 struct tally tally_of(const struct plan *plan)
 {
     struct tally tally = {0};
-    struct key_cursor cursor = {0};
+    struct plan_cursor cursor = {0};
     for (struct planned_key key; plan_next(plan, &cursor, &key);) {
         struct buf *text = &tally.samples[key.outcome];
         if (tally.counts[key.outcome]++ < SAMPLES_MAX) {
@@ -224,7 +224,7 @@ struct tally tally_of(const struct plan *plan)
         tally.growth += outcome_is_write(key.outcome) ? planned_key_growth(&key) : 0;
         tally.lost += outcome_is_lost(key.outcome);
     }
-    key_cursor_done(&cursor);
+    plan_cursor_done(&cursor);
     return tally;
 }
 
@@ -237,7 +237,7 @@ void tally_done(struct tally *tally)
 
 static void print_lost(const struct plan *plan, const struct tally *tally)
 {
-    struct key_cursor cursor = {0};
+    struct plan_cursor cursor = {0};
     struct buf line = {0};
     struct buf patterns = {0};
     bool has_counter = false;
@@ -262,7 +262,7 @@ static void print_lost(const struct plan *plan, const struct tally *tally)
         }
         printf("  %.*s\n", SLICE_ARGS(buf_slice(&line)));
     }
-    key_cursor_done(&cursor);
+    plan_cursor_done(&cursor);
     buf_done(&line);
     if (tally->counts[OUTCOME_CONFLICT] > 0) {
         printf(
@@ -315,14 +315,14 @@ bool report_write_lost(const struct plan *plan, const char *path)
         return false;
     }
     struct kv *lost = kv_new(&kv_options_default);
-    struct key_cursor cursor = {0};
+    struct plan_cursor cursor = {0};
     for (struct planned_key key; plan_next(plan, &cursor, &key);) {
         if (outcome_is_lost(key.outcome) && key.intended != NULL && key.key.database < DATABASES) {
             key_value_store(&kv_store(lost)->map, key.key, key.intended,
                             key.intended->facts.expires_ms);
         }
     }
-    key_cursor_done(&cursor);
+    plan_cursor_done(&cursor);
     struct export_counts counts;
     const bool is_written =
         export_write(lost, RDB_VERSION_USUAL, file, never_stops, NULL, &counts) && fsync(file) == 0;

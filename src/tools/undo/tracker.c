@@ -50,6 +50,7 @@ static void look_at(struct tracker *tracker, const struct map *after, uint64_t t
 {
     struct map *intended = intended_map(tracker);
     tracker->after = after;
+    tracker->generation++;
     intended->time_ms = time_ms;
     intended->revision = larger(after->revision, 1);
 }
@@ -503,6 +504,7 @@ static void on_roll_back(struct write_observer *observer)
 void tracker_begin_entry(struct tracker *tracker, const struct kv *kv, const struct entry *entry)
 {
     tracker->entry = entry;
+    tracker->generation++;
     tracker->first_index =
         kv_is_in_series(kv) && tracker->first_index != 0 ? tracker->first_index : entry->index;
     tracker->entry_role = role_of_entry(tracker, entry);

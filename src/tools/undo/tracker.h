@@ -39,6 +39,7 @@ struct tracker {
     struct affected_keys keys;
     struct found_writes found;
     uint64_t conflict_count; /* how often a key has got into a conflict */
+    uint64_t generation;     /* Advances whenever the observed or intended values may change. */
 
     struct write_observer observer;
     struct effects *effects; /* of the observed state */

@@ -171,7 +171,7 @@ static inline size_t site_plan_round(struct site *site, bool patches)
         tracker_own_session(&site->tracker, site->session);
     }
     size_t count = 0;
-    struct key_cursor cursor = {0};
+    struct plan_cursor cursor = {0};
     site->plan.now_ms = site->driver.time_ms;
     for (struct planned_key key; plan_next(&site->plan, &cursor, &key);) {
         if (!outcome_is_write(key.outcome)) {
@@ -189,7 +189,7 @@ static inline size_t site_plan_round(struct site *site, bool patches)
         }
         plan_note_send(&site->plan, key.key, SEND_ACCEPTED);
     }
-    key_cursor_done(&cursor);
+    plan_cursor_done(&cursor);
     return count;
 }
 
@@ -219,12 +219,12 @@ static inline size_t site_second_run(const struct site *site)
 /* Returns OUTCOMES for a key that the plan does not mention. */
 static inline enum outcome site_outcome(const struct site *site, struct key_name name)
 {
-    struct key_cursor cursor = {0};
+    struct plan_cursor cursor = {0};
     struct planned_key key;
-    key_cursor_seek(&cursor, name);
+    key_cursor_seek(&cursor.notes, name);
     const bool is_found = plan_next(&site->plan, &cursor, &key) &&
                           key.key.database == name.database && slice_equal(key.key.name, name.name);
-    key_cursor_done(&cursor);
+    plan_cursor_done(&cursor);
     return is_found ? key.outcome : OUTCOMES;
 }
 
