@@ -23,16 +23,8 @@ enum key_state {
 /* The result of this process's last write to a key, according to the reply. */
 enum send_result { SEND_NONE, SEND_ACCEPTED, SEND_RACED, SEND_EXPIRED, SEND_REFUSED };
 
+/* Trailing zeros are not stored, so the fields that every note needs come first. */
 struct key_note {
-    uint64_t first; /* the first and the last entry of the mistake that changed the key */
-    uint64_t last;
-    uint64_t guard_index; /* the last entry that has checked its revision */
-    uint64_t conflict_index;
-    const char *conflict;       /* what happened in that entry; static */
-    int64_t lease_ttl;          /* of an etcd key's lease */
-    uint64_t restored_revision; /* the key's modify revision when it became KEY_RESTORED */
-    struct list_hints list;
-    struct conflicts conflicts;
     uint8_t state;         /* enum key_state */
     uint8_t result;        /* enum send_result */
     uint8_t attempts;      /* writes of this process */
@@ -45,6 +37,16 @@ struct key_note {
     bool was_read : 1;     /* Its conflict began with a write that followed a read. */
     bool is_revoked : 1;   /* The mistake has revoked its lease. */
     bool has_own : 1;      /* Undo has written it since it was last settled. */
+    uint64_t first;        /* the first and the last entry of the mistake that changed the key */
+    uint64_t last;
+    /* The key's modify revision when it became KEY_RESTORED, unless key_note_was_sent. */
+    uint64_t restored_revision;
+    int64_t lease_ttl;    /* of an etcd key's lease */
+    uint64_t guard_index; /* the last entry that has checked its revision */
+    uint64_t conflict_index;
+    const char *conflict; /* what happened in that entry; static */
+    struct conflicts conflicts;
+    struct list_hints list;
 };
 
 static inline bool key_note_is_open(const struct key_note *note)
@@ -64,8 +66,14 @@ struct affected_keys {
     struct kv *owners[2];        /* of these two */
     struct elements notes;       /* database u8, name ─► struct key_note */
     struct elements list_values; /* types/repair/repair.h */
-    uint64_t note_writes;
-    struct buf scratch;
+    uint64_t note_moves;         /* Counts the writes that invalidate places in `notes`. */
+    /* The last search. The next one is mostly for the same key, or for the following note. */
+    struct {
+        struct buf key;
+        bool is_valid;
+        bool is_found;
+        struct elements_place place;
+    } known;
     struct {
         bool is_set;
         struct elements notes;
@@ -96,7 +104,7 @@ void affected_keys_roll_back(struct affected_keys *keys);
 struct key_cursor {
     struct buf position;
     bool has_begun;
-    uint64_t note_writes; /* when `place` was valid */
+    uint64_t note_moves; /* when `place` was valid */
     struct elements_place place;
 };
 

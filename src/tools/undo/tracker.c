@@ -71,7 +71,7 @@ bool tracker_is_restored(const struct tracker *tracker, const struct item *inten
 static void set_restored(struct key_note *note, const struct item *present)
 {
     note->state = KEY_RESTORED;
-    note->restored_revision = present != NULL ? present->facts.modify : 0;
+    note->restored_revision = present != NULL && !key_note_was_sent(note) ? present->facts.modify : 0;
 }
 
 /* ---- leases ---- */
