@@ -57,10 +57,11 @@ static struct changes count_changes(const struct guess *guess, const struct map 
     struct changes changes = {0};
     struct changed_keys keys = {
         .before = &guess->before, .after = map, .databases = guess->mistake->databases};
-    for (struct key_name key; changed_keys_next(&keys, &key);) {
-        struct item rooms[2];
-        const struct item *before = key_value_find(&guess->before, key, map->time_ms, &rooms[0]);
-        const struct item *after = key_value_find(map, key, map->time_ms, &rooms[1]);
+    for (struct key_change change; changed_keys_read(&keys, map->time_ms, &change);) {
+        const struct key_name key = change.key;
+        const struct item *before = change.before;
+        const struct item *after = change.after;
+        struct item room;
         if (before == NULL || !mistake_has_key(guess->mistake, map, key) ||
             !key_value_has_changed(before, after) ||
             (after != NULL && item_earliest(before) <= map->time_ms &&
@@ -71,7 +72,7 @@ static struct changes count_changes(const struct guess *guess, const struct map 
         changes.changed++;
         changes.deleted += after == NULL;
         changes.has_key_of_moment =
-            changes.has_key_of_moment || key_value_find(guess->moment, key, 0, &rooms[0]) != NULL;
+            changes.has_key_of_moment || key_value_find(guess->moment, key, 0, &room) != NULL;
     }
     return changes;
 }

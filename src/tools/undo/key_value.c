@@ -4,6 +4,7 @@
 #include "etcd/state/layout.h"
 #include "search/state/definitions/catalog.h"
 #include "search/state/definitions/synonyms.h"
+#include "store/tree/item_record.h"
 #include "store/values/expiry.h"
 #include "store/values/string_value.h"
 #include "types/dump/dump.h"
@@ -239,4 +240,24 @@ bool changed_keys_next(struct changed_keys *keys, struct key_name *ret_key)
         }
     }
     return false;
+}
+
+static const struct item *read_side(const struct elements_diff_side *side, uint64_t time_ms,
+                                    struct item *room)
+{
+    if (!side->has_element) {
+        return NULL;
+    }
+    record_read(&side->element, room);
+    return key_value_if_live(room, time_ms);
+}
+
+bool changed_keys_read(struct changed_keys *keys, uint64_t time_ms, struct key_change *ret_change)
+{
+    if (!changed_keys_next(keys, &ret_change->key)) {
+        return false;
+    }
+    ret_change->before = read_side(&keys->diff.before, time_ms, &ret_change->rooms[0]);
+    ret_change->after = read_side(&keys->diff.after, time_ms, &ret_change->rooms[1]);
+    return true;
 }

@@ -96,4 +96,15 @@ struct changed_keys {
 
 bool changed_keys_next(struct changed_keys *keys, struct key_name *ret_key);
 
+/* A key with its values in two states, as key_value_find returns them. */
+struct key_change {
+    struct key_name key;
+    const struct item *before;
+    const struct item *after;
+    struct item rooms[2];
+};
+
+/* As changed_keys_next, and also reads the values, which needs no search. */
+bool changed_keys_read(struct changed_keys *keys, uint64_t time_ms, struct key_change *ret_change);
+
 #endif

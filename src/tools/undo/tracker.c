@@ -29,14 +29,27 @@ static const struct item *find(struct tracker *tracker, const struct map *map, s
     return key_value_find(map, key, intended_map(tracker)->time_ms, room);
 }
 
-static bool has_changed(struct tracker *tracker, const struct map *before, struct key_name key)
+static void find_change(struct tracker *tracker, const struct map *before, struct key_name key,
+                        struct key_change *ret_change)
 {
-    struct item rooms[2];
+    ret_change->key = key;
+    ret_change->before = find(tracker, before, key, &ret_change->rooms[0]);
+    ret_change->after = find(tracker, tracker->after, key, &ret_change->rooms[1]);
+}
+
+static bool is_real_change(struct tracker *tracker, const struct key_change *change)
+{
     if (++tracker->visited % KEYS_PER_PROGRESS == 0 && tracker->on_progress != NULL) {
         tracker->on_progress(tracker);
     }
-    return key_value_has_changed(find(tracker, before, key, &rooms[0]),
-                                 find(tracker, tracker->after, key, &rooms[1]));
+    return key_value_has_changed(change->before, change->after);
+}
+
+static bool has_changed(struct tracker *tracker, const struct map *before, struct key_name key)
+{
+    struct key_change change;
+    find_change(tracker, before, key, &change);
+    return is_real_change(tracker, &change);
 }
 
 static struct changed_keys changes_since(const struct tracker *tracker, const struct map *before)
@@ -111,13 +124,13 @@ static void key_lease_adopt(struct key_note *note, struct key_name key, struct m
 
 /* ---- writes of the mistake, and of undo ---- */
 
-static void open_key(struct tracker *tracker, const struct map *before, struct key_name key,
-                     struct key_note *note)
+static void open_key(struct tracker *tracker, const struct map *before,
+                     const struct key_change *change, struct key_note *note)
 {
     struct map *intended = intended_map(tracker);
-    struct item room;
     const bool is_own = tracker->role == ROLE_OWN;
-    const struct item *item = find(tracker, before, key, &room);
+    const struct key_name key = change->key;
+    const struct item *item = change->before;
     *note = (struct key_note){.first = note->first,
                               .last = note->last,
                               .list = note->list,
@@ -146,9 +159,10 @@ static bool is_repaired(struct tracker *tracker, const struct item *intended,
             patch_is_complete(intended, present));
 }
 
-static void add_mistake(struct tracker *tracker, const struct map *before, struct key_name key,
-                        uint64_t index)
+static void add_mistake(struct tracker *tracker, const struct map *before,
+                        const struct key_change *change, uint64_t index)
 {
+    const struct key_name key = change->key;
     struct key_note note = {0};
     const bool is_known = affected_keys_get(&tracker->keys, key, &note);
     const bool is_own = tracker->role == ROLE_OWN;
@@ -157,7 +171,7 @@ static void add_mistake(struct tracker *tracker, const struct map *before, struc
     }
     const bool was_open = is_known && key_note_is_open(&note);
     if (!was_open) {
-        open_key(tracker, before, key, &note);
+        open_key(tracker, before, change, &note);
     }
     if (is_own) {
         note.has_own = true;
@@ -168,10 +182,11 @@ static void add_mistake(struct tracker *tracker, const struct map *before, struc
         note.has_own = false;
         note.has_old = note.has_old && note.state == KEY_CONFLICT;
     }
-    struct item rooms[2];
-    const struct item *intended = find(tracker, intended_map(tracker), key, &rooms[0]);
-    const struct item *present = find(tracker, tracker->after, key, &rooms[1]);
-    if (note.state == KEY_OPEN && intended != NULL && present != NULL &&
+    struct item room;
+    const struct item *present = change->after;
+    const struct item *intended =
+        present != NULL ? find(tracker, intended_map(tracker), key, &room) : NULL;
+    if (note.state == KEY_OPEN && intended != NULL &&
         ((is_own && was_open && key_value_is_reworded(key, intended, present)) ||
          is_repaired(tracker, intended, present))) {
         set_restored(&note, present);
@@ -182,9 +197,10 @@ static void add_mistake(struct tracker *tracker, const struct map *before, struc
 static void add_all_mistakes(struct tracker *tracker, const struct map *before, uint64_t index)
 {
     struct changed_keys keys = changes_since(tracker, before);
-    for (struct key_name key; changed_keys_next(&keys, &key);) {
-        if (has_changed(tracker, before, key)) {
-            add_mistake(tracker, before, key, index);
+    const uint64_t time_ms = intended_map(tracker)->time_ms;
+    for (struct key_change change; changed_keys_read(&keys, time_ms, &change);) {
+        if (is_real_change(tracker, &change)) {
+            add_mistake(tracker, before, &change, index);
         }
     }
 }
@@ -424,8 +440,10 @@ static void on_etcd_operation(void *context, const struct etcd_operation *operat
         return;
     }
     struct key_name key = {ETCD_KEYS_DATABASE, operation->key};
+    struct key_change change;
     if (operation->is_put) {
-        add_mistake(tracker, &tracker->before, key, tracker->entry->index);
+        find_change(tracker, &tracker->before, key, &change);
+        add_mistake(tracker, &tracker->before, &change, tracker->entry->index);
         return;
     }
     const struct items *items = map_items(&tracker->before, ETCD_KEYS_DATABASE);
@@ -434,8 +452,9 @@ static void on_etcd_operation(void *context, const struct etcd_operation *operat
     items_seek(items, operation->key, &place);
     while (items_next(items, &place, &room) != NULL && etcd_operation_has(operation, room.key)) {
         key.name = room.key;
-        if (has_changed(tracker, &tracker->before, key)) {
-            add_mistake(tracker, &tracker->before, key, tracker->entry->index);
+        find_change(tracker, &tracker->before, key, &change);
+        if (is_real_change(tracker, &change)) {
+            add_mistake(tracker, &tracker->before, &change, tracker->entry->index);
         }
     }
 }
