@@ -194,12 +194,20 @@ static void add_mistake(struct tracker *tracker, const struct map *before,
     affected_keys_put(&tracker->keys, key, &note);
 }
 
+/* An entry of undo ends by appending to the change stream, which is not a write of undo. */
+static bool is_own_change_stream(const struct tracker *tracker, const struct key_change *change)
+{
+    return tracker->role == ROLE_OWN && change->after != NULL &&
+           key_value_type(change->after) == TYPE_STREAM &&
+           changes_is_stream(tracker->after, change->key.database, change->key.name);
+}
+
 static void add_all_mistakes(struct tracker *tracker, const struct map *before, uint64_t index)
 {
     struct changed_keys keys = changes_since(tracker, before);
     const uint64_t time_ms = intended_map(tracker)->time_ms;
     for (struct key_change change; changed_keys_read(&keys, time_ms, &change);) {
-        if (is_real_change(tracker, &change)) {
+        if (is_real_change(tracker, &change) && !is_own_change_stream(tracker, &change)) {
             add_mistake(tracker, before, &change, index);
         }
     }
@@ -465,17 +473,30 @@ static void on_before_write(struct write_observer *observer, const struct map *m
                             const struct command *command)
 {
     struct tracker *tracker = CONTAINER_OF(observer, struct tracker, observer);
+    if (tracker->role == ROLE_OWN) {
+        return;
+    }
     tracker->role = role_of_write(tracker, command);
     if (tracker->role != ROLE_NONE) {
         map_fork(&tracker->before, map);
     }
 }
 
+static void end_write(struct tracker *tracker)
+{
+    key_value_drop_fork(&tracker->before);
+    affected_keys_collect(&tracker->keys);
+    tracker->role = ROLE_NONE;
+}
+
+/* Only the result of undo's own entry matters, so tracker_end_entry compares the states once. A
+ * fork for each write would copy a path of the tree for each key. */
 static void on_after_write(struct write_observer *observer, const struct map *map,
                            const struct command *command, const struct reply *reply)
 {
     struct tracker *tracker = CONTAINER_OF(observer, struct tracker, observer);
-    if (tracker->role == ROLE_NONE) {
+    if (tracker->role == ROLE_NONE ||
+        (tracker->role == ROLE_OWN && !command_is_internal(command))) {
         return;
     }
     if (tracker->is_in_transaction) {
@@ -489,9 +510,7 @@ static void on_after_write(struct write_observer *observer, const struct map *ma
             add_all_later(tracker, command, reply);
         }
     }
-    key_value_drop_fork(&tracker->before);
-    affected_keys_collect(&tracker->keys);
-    tracker->role = ROLE_NONE;
+    end_write(tracker);
 }
 
 /* WATCH and MSETNX make a write depend on the revision of its key. */
@@ -500,7 +519,7 @@ static void on_guard(struct write_observer *observer, const struct command *guar
     struct tracker *tracker = CONTAINER_OF(observer, struct tracker, observer);
     const struct key_name key = {guard->database, guard->key};
     struct key_note note;
-    if (guard->has_expected && affected_keys_get(&tracker->keys, key, &note)) {
+    if (guard->has_expected && tracker->entry_role != ROLE_OWN && affected_keys_get(&tracker->keys, key, &note)) {
         note.guard_index = tracker->entry->index;
         affected_keys_put(&tracker->keys, key, &note);
     }
@@ -523,6 +542,7 @@ static void on_roll_back(struct write_observer *observer)
 void tracker_begin_entry(struct tracker *tracker, const struct kv *kv, const struct entry *entry)
 {
     tracker->entry = entry;
+    tracker->map = kv_map(kv);
     tracker->generation++;
     tracker->first_index =
         kv_is_in_series(kv) && tracker->first_index != 0 ? tracker->first_index : entry->index;
@@ -533,6 +553,11 @@ void tracker_begin_entry(struct tracker *tracker, const struct kv *kv, const str
 void tracker_end_entry(struct tracker *tracker)
 {
     affected_keys_release(&tracker->keys);
+    if (tracker->role == ROLE_OWN) {
+        look_at(tracker, tracker->map, tracker->map->time_ms);
+        add_all_mistakes(tracker, &tracker->before, tracker->entry->index);
+        end_write(tracker);
+    }
     tracker->is_in_transaction = false;
     tracker->entry = NULL;
 }

@@ -46,11 +46,12 @@ struct tracker {
     struct buf own_sessions; /* u64 each */
     /* the current entry */
     const struct entry *entry;
+    const struct map *map;      /* that it is applied to */
     uint64_t first_index;       /* of its series */
     enum write_role entry_role; /* ROLE_NONE: it depends on the write */
     bool is_in_transaction;
     struct buf reissued; /* the last number that a lost counter has handed out again */
-    /* the current write */
+    /* the current write; all writes of an entry of undo count as one */
     enum write_role role;
     struct map before; /* a fork, unless the role is ROLE_NONE */
     const struct map *after;
