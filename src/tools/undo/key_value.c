@@ -112,6 +112,16 @@ void key_value_remove(struct map *map, struct key_name key)
     }
 }
 
+void key_value_share_database(struct map *map, unsigned database, const struct map *from)
+{
+    map_select(map, database);
+    elements_drop(map->database->items.elements.root, &map->garbage);
+    *map->database = database < from->database_count ? from->databases[database]
+                                                     : (struct database){.items = items_new()};
+    map->database->items.known.is_found = false;
+    elements_share(map->database->items.elements.root);
+}
+
 struct collection key_value_collection(const struct item *item, enum value_type type,
                                        uint64_t time_ms)
 {

@@ -48,6 +48,9 @@ void key_value_store_shifted(struct map *map, struct key_name key, const struct 
 
 void key_value_remove(struct map *map, struct key_name key);
 
+/* Replaces a database with that of another map, in constant time. */
+void key_value_share_database(struct map *map, unsigned database, const struct map *from);
+
 /* Whether the key was written between the two states. Either item may be NULL. */
 bool key_value_has_changed(const struct item *before, const struct item *after);
 

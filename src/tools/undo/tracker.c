@@ -124,6 +124,11 @@ static void key_lease_adopt(struct key_note *note, struct key_name key, struct m
 
 /* ---- writes of the mistake, and of undo ---- */
 
+static bool is_shared(const struct tracker *tracker, struct key_name key)
+{
+    return (tracker->shared_databases >> key.database & 1) != 0;
+}
+
 static void open_key(struct tracker *tracker, const struct map *before,
                      const struct key_change *change, struct key_note *note)
 {
@@ -142,7 +147,13 @@ static void open_key(struct tracker *tracker, const struct map *before,
         return;
     }
     const uint64_t shift_ms = is_own ? 0 : minus(tracker->shift_to_ms, intended->time_ms);
-    key_value_store_shifted(intended, key, item, intended->time_ms, shift_ms);
+    struct item room;
+    const bool is_stored = is_shared(tracker, key) &&
+                           map_find_stored(tracker->after, key.database, key.name, &room) == NULL &&
+                           (shift_ms == 0 || item_earliest(item) == UINT64_MAX);
+    if (!is_stored) {
+        key_value_store_shifted(intended, key, item, intended->time_ms, shift_ms);
+    }
     if (key.database == ETCD_KEYS_DATABASE) {
         key_lease_note(note, item, before, tracker->after);
     }
@@ -159,7 +170,8 @@ static bool is_repaired(struct tracker *tracker, const struct item *intended,
             patch_is_complete(intended, present));
 }
 
-static void add_mistake(struct tracker *tracker, const struct map *before,
+/* Returns whether the write has opened the key. */
+static bool add_mistake(struct tracker *tracker, const struct map *before,
                         const struct key_change *change, uint64_t index)
 {
     const struct key_name key = change->key;
@@ -167,7 +179,7 @@ static void add_mistake(struct tracker *tracker, const struct map *before,
     const bool is_known = affected_keys_get(&tracker->keys, key, &note);
     const bool is_own = tracker->role == ROLE_OWN;
     if (!is_known && (is_own || !mistake_has_key(tracker->mistake, before, key))) {
-        return;
+        return false;
     }
     const bool was_open = is_known && key_note_is_open(&note);
     if (!was_open) {
@@ -192,6 +204,7 @@ static void add_mistake(struct tracker *tracker, const struct map *before,
         set_restored(&note, present);
     }
     affected_keys_put(&tracker->keys, key, &note);
+    return !was_open;
 }
 
 /* An entry of undo ends by appending to the change stream, which is not a write of undo. */
@@ -202,15 +215,44 @@ static bool is_own_change_stream(const struct tracker *tracker, const struct key
            changes_is_stream(tracker->after, change->key.database, change->key.name);
 }
 
+/* If the write has deleted most keys of a database that has no intended values yet, copying them
+ * would double the memory. So the intended values begin as the old tree, without the keys that
+ * still exist. */
+static void share_deleted_keys(struct tracker *tracker, const struct map *before, unsigned database)
+{
+    struct map *intended = intended_map(tracker);
+    const struct items *left = map_items(tracker->after, database);
+    if ((tracker->mistake->databases >> database & 1) == 0 ||
+        items_count(left) >= items_count(map_items(before, database)) / 2 ||
+        items_count(map_items(intended, database)) > 0) {
+        return;
+    }
+    struct elements_place place;
+    struct item room;
+    key_value_share_database(intended, database, before);
+    tracker->shared_databases |= 1U << database;
+    items_seek(left, slice_of(NULL, 0), &place);
+    while (items_next(left, &place, &room) != NULL) {
+        key_value_remove(intended, (struct key_name){database, room.key});
+    }
+}
+
 static void add_all_mistakes(struct tracker *tracker, const struct map *before, uint64_t index)
 {
     struct changed_keys keys = changes_since(tracker, before);
-    const uint64_t time_ms = intended_map(tracker)->time_ms;
-    for (struct key_change change; changed_keys_read(&keys, time_ms, &change);) {
-        if (is_real_change(tracker, &change) && !is_own_change_stream(tracker, &change)) {
-            add_mistake(tracker, before, &change, index);
+    struct map *intended = intended_map(tracker);
+    for (unsigned i = 0; i < least(before->database_count, DATABASES); i++) {
+        share_deleted_keys(tracker, before, i);
+    }
+    for (struct key_change change; changed_keys_read(&keys, intended->time_ms, &change);) {
+        const bool has_opened = is_real_change(tracker, &change) &&
+                                !is_own_change_stream(tracker, &change) &&
+                                add_mistake(tracker, before, &change, index);
+        if (!has_opened && is_shared(tracker, change.key)) {
+            key_value_remove(intended, change.key);
         }
     }
+    tracker->shared_databases = 0;
 }
 
 /* ---- later writes ---- */
@@ -451,7 +493,7 @@ static void on_etcd_operation(void *context, const struct etcd_operation *operat
     struct key_change change;
     if (operation->is_put) {
         find_change(tracker, &tracker->before, key, &change);
-        add_mistake(tracker, &tracker->before, &change, tracker->entry->index);
+        (void)add_mistake(tracker, &tracker->before, &change, tracker->entry->index);
         return;
     }
     const struct items *items = map_items(&tracker->before, ETCD_KEYS_DATABASE);
@@ -462,7 +504,7 @@ static void on_etcd_operation(void *context, const struct etcd_operation *operat
         key.name = room.key;
         find_change(tracker, &tracker->before, key, &change);
         if (is_real_change(tracker, &change)) {
-            add_mistake(tracker, &tracker->before, &change, tracker->entry->index);
+            (void)add_mistake(tracker, &tracker->before, &change, tracker->entry->index);
         }
     }
 }

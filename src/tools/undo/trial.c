@@ -27,18 +27,6 @@ static void lend_definitions(struct map *map, struct affected_keys *keys, const 
     }
 }
 
-static void lend_uploads(struct map *map, const struct map *real)
-{
-    map_create_databases(map, UPLOADS_DATABASE + 1);
-    if (real->database_count > UPLOADS_DATABASE) {
-        struct database *uploads = &map->databases[UPLOADS_DATABASE];
-        elements_drop(uploads->items.elements.root, &map->garbage);
-        *uploads = real->databases[UPLOADS_DATABASE];
-        uploads->items.known.is_found = false;
-        elements_share(uploads->items.elements.root);
-    }
-}
-
 static void execute(struct store *store, const struct entry *entry, const struct command *command)
 {
     struct reply reply;
@@ -130,7 +118,7 @@ void trial_run(struct trial *trial, struct affected_keys *keys, const struct ent
         lend_definitions(map, keys, before);
     }
     if ((command->options & OPTION_UPLOADED) != 0) {
-        lend_uploads(map, before);
+        key_value_share_database(map, UPLOADS_DATABASE, before);
     }
     struct command tried = *command;
     struct buf arguments = {0};
