@@ -26,6 +26,7 @@ enum {
     ATTEMPT_MS = 3000,      /* for one request to one server */
     INTERRUPTED_MS = 10000, /* limits the retries after Ctrl-C */
     RETRY_MS = 50,
+    POLL_NS = 1000 * 1000, /* A check for Ctrl-C is a system call, which takes longer than a key. */
     RESERVED_PARTS = 16, /* of the memory for data stays free */
     LAST_ROUNDS = 2,     /* correct undo's own writes after an error or Ctrl-C */
 };
@@ -44,8 +45,10 @@ struct repair {
     bool follows;
     uint64_t follow_ns;      /* when to read the log during a round */
     uint64_t keep_ns;        /* when to ask for tombstones again */
+    uint64_t poll_ns;        /* when to check for Ctrl-C during a round */
     uint64_t conflict_count; /* the tracker's, at the last check */
     bool has_conflict;
+    bool is_interrupted; /* at the last check */
     struct progress progress;
     uint64_t written;
     /* the present round */
@@ -73,7 +76,7 @@ uint64_t repair_room(struct kvapp_client *client)
 
 static bool is_stopping(const struct repair *repair)
 {
-    return repair->writer->error[0] != '\0' || interrupt_pending() || repair->has_conflict;
+    return repair->writer->error[0] != '\0' || repair->is_interrupted || repair->has_conflict;
 }
 
 /* ---- following the log ---- */
@@ -123,9 +126,6 @@ static bool has_guard(struct key_name key)
  * the shard owns. Only shard 0 has etcd keys, and it owns all of database 1. */
 static void keep_tombstones(struct repair *repair, struct key_name key)
 {
-    if (!repair->plan->has_tombstones || clock_now_ns() < repair->keep_ns) {
-        return;
-    }
     const struct command guard = {.operation = OPERATION_GUARD,
                                   .database =
                                       (uint8_t)(key.database < DATABASES ? key.database : 1),
@@ -185,6 +185,25 @@ static bool take_room(struct repair *repair, const struct planned_key *key)
     return !repair->is_full;
 }
 
+/* Does what is due after the write of this key. */
+static void run_timers(struct repair *repair, struct key_name key)
+{
+    const uint64_t now_ns = clock_now_ns();
+    if (repair->plan->has_tombstones && has_guard(key) && now_ns >= repair->keep_ns) {
+        keep_tombstones(repair, key);
+    }
+    if (repair->follows && now_ns >= repair->follow_ns) {
+        follow(repair, false);
+    }
+    if (now_ns >= repair->poll_ns) {
+        repair->poll_ns = now_ns + POLL_NS;
+        repair->is_interrupted = interrupt_pending();
+        if (progress_is_due(&repair->progress)) {
+            (void)fprintf(stderr, "%" PRIu64 " keys", repair->written);
+        }
+    }
+}
+
 /* Returns the next phase that may have keys to write, or PHASES. */
 static enum phase write_keys(struct repair *repair, enum phase phase, bool only_corrects)
 {
@@ -205,15 +224,7 @@ static enum phase write_keys(struct repair *repair, enum phase phase, bool only_
         is_accepted = is_written || (only_corrects && interrupt_pending());
         repair->count++;
         repair->written += key.note.attempts == 0;
-        if (repair->count % 256 == 0 && progress_is_due(&repair->progress)) {
-            (void)fprintf(stderr, "%" PRIu64 " keys", repair->written);
-        }
-        if (has_guard(key.key)) {
-            keep_tombstones(repair, key.key);
-        }
-        if (repair->follows && clock_now_ns() >= repair->follow_ns) {
-            follow(repair, false);
-        }
+        run_timers(repair, key.key);
     }
     plan_cursor_done(&cursor);
     (void)redis_writer_flush(repair->redis);
@@ -229,12 +240,14 @@ static bool run_round(struct repair *repair, bool only_corrects)
     repair->growth = 0;
     repair->count = 0;
     repair->is_full = false;
+    repair->is_interrupted = interrupt_pending();
     for (enum phase phase = 0; phase < PHASES && (repair->count == 0 || only_corrects);) {
         phase = write_keys(repair, phase, only_corrects);
     }
     if (repair->count > 0 && repair->follows) {
         follow(repair, true);
     }
+    repair->is_interrupted = interrupt_pending();
     return repair->count > 0;
 }
 
@@ -249,9 +262,9 @@ static void run_rounds(struct repair *repair)
         repair->room =
             repair->is_full ? repair_room(repair->reader) : minus(repair->room, repair->growth);
     }
-    if (writer->error[0] == '\0' && (repair->is_full || interrupt_pending())) {
+    if (writer->error[0] == '\0' && (repair->is_full || repair->is_interrupted)) {
         (void)snprintf(writer->error, sizeof writer->error, "%s",
-                       interrupt_pending() ? "interrupted"
+                       repair->is_interrupted ? "interrupted"
                                            : "the remaining keys do not fit into memory beside the "
                                              "application's; free memory, or raise the limit");
     }
