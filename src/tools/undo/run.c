@@ -3,10 +3,12 @@
 
 #include "base/amounts.h"
 #include "base/fixed_text.h"
+#include "base/slabs.h"
 #include "client/log.h"
 #include "config/program/clock.h"
 #include "config/program/interrupt.h"
 #include "store/kv/kv.h"
+#include "store/tree/tree_memory.h"
 #include "tools/common/exit_status.h"
 #include "tools/common/shard_facts.h"
 #include "tools/common/time_text.h"
@@ -397,7 +399,13 @@ int undo_run(struct undo_request *request, const struct cli_connection *connecti
     if (history == NULL) {
         return tool_error("undo", EXIT_USAGE, "%s", undo.error);
     }
+    /* Leaves grow and shrink with each key, which takes malloc much longer. */
+    struct slabs slabs;
+    slabs_init(&slabs);
+    tree_memory_use(&slabs);
     const int exit_status = run(&undo, history);
     history_free(history);
+    tree_memory_use(NULL);
+    slabs_trim(&slabs);
     return exit_status;
 }
