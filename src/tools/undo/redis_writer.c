@@ -72,7 +72,13 @@ static bool write_value(struct redis_writer *writer, const struct planned_key *p
     const struct item *item = planned->intended;
     const enum rdb_type type = dump_type(item, plan->now_ms);
     buf_clear(&writer->bytes);
-    dump_value(item, plan->now_ms, type, &writer->bytes);
+    if (item_is_string(item)) {
+        /* dump_value would compress it, only for the import to decompress it again. */
+        const struct string_value string = string_value_of(item);
+        dump_large_string(&string, &writer->bytes);
+    } else {
+        dump_value(item, plan->now_ms, type, &writer->bytes);
+    }
     struct rdb_input input = {0};
     rdb_input_begin(&input, buf_slice(&writer->bytes), NULL);
     input.packed_max = UINT64_MAX;
