@@ -282,7 +282,7 @@ static __attribute__((noinline)) void leave_tombstones(struct map *map,
                                                        const struct command *command)
 {
     const bool is_call = command_is_call(command->operation);
-    if (command_is_internal(command)) {
+    if (command_is_internal(command) || tombstones_are_renewed(map)) {
         return;
     }
     if (command_has_trait(command, DELETES_UNNAMED) ||

@@ -31,17 +31,31 @@ static void put(struct map *map, struct slice name, struct slice value)
     map->database = selected;
 }
 
-static bool are_kept(const struct map *map)
+/* Returns the revision of the last guard, or 0 if tombstones are not kept anymore. */
+static uint64_t guard_revision(const struct map *map)
 {
     struct item room;
     const struct item *guard =
         map_find_stored(map, TOMBSTONES_DATABASE, slice_of_string(GUARD), &room);
-    return guard != NULL && map->time_ms < get_u64(guard->value.data);
+    return guard != NULL && map->time_ms < get_u64(guard->value.data) ? guard->facts.modify : 0;
+}
+
+static bool are_kept(const struct map *map)
+{
+    return guard_revision(map) != 0;
+}
+
+bool tombstones_are_renewed(const struct map *map)
+{
+    return guard_revision(map) == map->revision;
 }
 
 void tombstones_keep(struct map *map)
 {
     uint8_t until[sizeof(uint64_t)];
+    if (tombstones_are_renewed(map)) {
+        return;
+    }
     if (!are_kept(map)) {
         put(map, slice_of_string(ALL), slice_of(NULL, 0));
     }
@@ -57,7 +71,7 @@ static void add(struct map *map, struct slice name)
         map_select(map, TOMBSTONES_DATABASE);
         (void)map_clear(map);
         map->database = selected;
-    } else if (revision_of(map, slice_of_string(GUARD)) != map->revision) {
+    } else if (!tombstones_are_renewed(map)) {
         put(map, name, slice_of(NULL, 0));
     }
 }

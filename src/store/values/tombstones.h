@@ -38,6 +38,9 @@ static inline bool tombstones_exist(const struct map *map)
  * they are undo's own. None of these functions changes which database is selected. */
 void tombstones_keep(struct map *map);
 
+/* Whether the current entry has called tombstones_keep, so that its writes leave none. */
+bool tombstones_are_renewed(const struct map *map);
+
 /* These two do nothing unless tombstones are kept. The second one is for all keys. */
 void tombstones_add(struct map *map, enum tombstone_kind kind, unsigned database, struct slice key);
 void tombstones_add_all(struct map *map);
