@@ -5,6 +5,7 @@
 #include "undo_driver.h"
 
 #include "store/commands/call.h"
+#include "store/tree/tree_memory.h"
 #include "store/values/tombstones.h"
 #include "types/json/printer.h"
 #include "types/sorted_set/sorted_set.h"
@@ -359,6 +360,108 @@ static void a_guard_notices_deletes_that_leave_no_other_trace(void **state)
     site_done(&site);
 }
 
+/* ---- many keys ---- */
+
+enum { MANY_KEYS = 600, VALUE_SIZE = 200 };
+
+static void set_many_keys(struct site *site)
+{
+    struct buf commands = {0};
+    for (unsigned i = 0; i < MANY_KEYS; i++) {
+        char request[VALUE_SIZE + 16];
+        (void)snprintf(request, sizeof request, "set k%03u v%0*u", i, VALUE_SIZE - 1, i);
+        add_request(site, request, &commands);
+        (void)site_apply(site, command_batch(buf_slice(&commands), true));
+        buf_clear(&commands);
+    }
+    buf_done(&commands);
+}
+
+static void keys_return_after_a_write_that_deletes_most_of_a_database(void **state)
+{
+    (void)state;
+    CHECK_EXAMPLES(RESTORED("mset k 1 a 1; flushall; mset k 2 a 2; flushall", "2"),
+                   RESTORED("mset k 1 a 1; flushall; mset b 1 c 1; flushall", "1"),
+                   KEPT("mset k 1 a 1; flushall; del k a; mset a 1 b 1; flushall", "", DELETED),
+                   RESTORED("set k 2; move k 1; mset k 1 a 1 b 1 c 1; swapdb 0 1", "1",
+                            .mistake = "swapdb"),
+                   {.history = "mset k 1 a 1 b 1 c 1; del a b c; incr k",
+                    .value = "2",
+                    .outcome = OUTCOMES,
+                    .mistake = "del"});
+}
+
+static void a_flush_does_not_copy_the_lost_values(void **state)
+{
+    (void)state;
+    struct site site;
+    uint64_t allocated = 0;
+    site_init(&site, "flushall");
+    set_many_keys(&site);
+    const struct map *present = site.plan.present;
+    struct map kept = {0}; /* Freeing the old tree would hide a copy from the count. */
+    map_fork(&kept, present);
+    tree_memory_count(&allocated);
+    play(&site, "flushall");
+    tree_memory_count(NULL);
+    assert_true(allocated < MANY_KEYS * VALUE_SIZE / 4);
+    assert_int_equal(site_plan_round(&site, false), MANY_KEYS);
+    key_value_drop_fork(&kept);
+    site_done(&site);
+}
+
+static void a_flush_keeps_only_the_selected_values(void **state)
+{
+    (void)state;
+    struct site site;
+    site_init(&site, "flushall");
+    site.mistake.filter.key = text("k007");
+    set_many_keys(&site);
+    play(&site, "flushall");
+    assert_int_equal(map_count(&site.tracker.keys.intended->map), 1);
+    assert_int_equal(site_outcome(&site, (struct key_name){0, text("k007")}), OUTCOME_MISSING);
+    site_done(&site);
+}
+
+static void a_plan_shows_the_writes_between_its_steps(void **state)
+{
+    (void)state;
+    struct site site;
+    struct plan_cursor cursor = {0};
+    unsigned count = 0;
+    site_init(&site, "flushall");
+    set_many_keys(&site);
+    play(&site, "flushall");
+    for (struct planned_key key; plan_next(&site.plan, &cursor, &key); count++) {
+        const enum outcome outcomes[] = {OUTCOME_MISSING, OUTCOME_WRITTEN, OUTCOME_DELETED};
+        char history[64];
+        assert_int_equal(key.outcome, outcomes[count % 3]);
+        if (count % 3 == 0) {
+            assert_int_equal(key.intended->value.size, VALUE_SIZE);
+            plan_note_send(&site.plan, key.key, SEND_ACCEPTED);
+            (void)snprintf(history, sizeof history, "set k%03u x; del k%03u", count + 1, count + 2);
+            play(&site, history);
+        }
+    }
+    assert_int_equal(count, MANY_KEYS);
+    plan_cursor_done(&cursor);
+    site_done(&site);
+}
+
+static void undo_leaves_a_change_stream_with_the_name_of_a_lost_key_alone(void **state)
+{
+    (void)state;
+    struct site site;
+    site_init(&site, "flushall");
+    play(&site, "mset k 1 changes 1; flushall; del changes");
+    play(&site, "kv.config changes-stream changes");
+    assert_int_equal(site_plan_round(&site, false), 1);
+    site_apply_round(&site);
+    assert_true(changes_size(site.plan.present).length > 0);
+    assert_int_equal(site_plan_round(&site, false), 0);
+    site_done(&site);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -373,6 +476,11 @@ int main(void)
         cmocka_unit_test(a_write_between_the_plan_and_its_writes_holds),
         cmocka_unit_test(a_guard_notices_deletes_that_leave_no_other_trace),
         cmocka_unit_test(a_transaction_that_is_rolled_back_does_not_count),
+        cmocka_unit_test(keys_return_after_a_write_that_deletes_most_of_a_database),
+        cmocka_unit_test(a_flush_does_not_copy_the_lost_values),
+        cmocka_unit_test(a_flush_keeps_only_the_selected_values),
+        cmocka_unit_test(a_plan_shows_the_writes_between_its_steps),
+        cmocka_unit_test(undo_leaves_a_change_stream_with_the_name_of_a_lost_key_alone),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
