@@ -37,6 +37,11 @@ static struct slice encode(struct key_name key, struct buf *out)
     return buf_slice(out);
 }
 
+static struct key_name decode(struct slice bytes)
+{
+    return (struct key_name){bytes.data[0], slice_after(bytes, 1)};
+}
+
 static bool is_encoding_of(struct slice bytes, struct key_name key)
 {
     return bytes.size == 1 + key.name.size && bytes.data[0] == key.database &&
@@ -54,7 +59,8 @@ static struct slice pack(struct key_note *note)
         size -= sizeof(uint64_t);
     }
     const size_t half = sizeof(uint32_t);
-    return slice_of(bytes, size > sizeof(uint64_t) && get_u32(bytes + size - half) == 0 ? size - half : size);
+    return slice_of(
+        bytes, size > sizeof(uint64_t) && get_u32(bytes + size - half) == 0 ? size - half : size);
 }
 
 static void unpack(struct slice bytes, struct key_note *ret_note)
@@ -88,13 +94,36 @@ static void forget_places(struct affected_keys *keys)
     keys->note_moves++;
 }
 
+static bool has_implied_notes(const struct affected_keys *keys, unsigned database)
+{
+    return database < DATABASES && keys->flushes[database] != 0;
+}
+
+static struct key_note implied_note(const struct affected_keys *keys, unsigned database)
+{
+    const uint64_t index = keys->flushes[database];
+    return (struct key_note){.state = KEY_OPEN, .had_value = true, .first = index, .last = index};
+}
+
+bool affected_keys_are_empty(const struct affected_keys *keys)
+{
+    return elements_count(&keys->notes) == 0 && map_count(&keys->intended->map) == 0;
+}
+
 bool affected_keys_get(struct affected_keys *keys, struct key_name key, struct key_note *ret_note)
 {
     struct element element;
-    if (!locate(keys, key) || !elements_at(&keys->notes, &keys->known.place, &element)) {
+    struct item room;
+    if (locate(keys, key)) {
+        CHECK(elements_at(&keys->notes, &keys->known.place, &element));
+        unpack(element.value, ret_note);
+        return true;
+    }
+    if (!has_implied_notes(keys, key.database) ||
+        map_find_stored(&keys->intended->map, key.database, key.name, &room) == NULL) {
         return false;
     }
-    unpack(element.value, ret_note);
+    *ret_note = implied_note(keys, key.database);
     return true;
 }
 
@@ -129,11 +158,25 @@ void affected_keys_put(struct affected_keys *keys, struct key_name key, const st
     if (!key_note_is_open(note)) {
         key_value_remove(&keys->intended->map, key);
         key_value_remove(&keys->old->map, key);
+        keys->value_moves++;
     }
+}
+
+bool affected_keys_open_database(struct affected_keys *keys, const struct map *before,
+                                 unsigned database, uint64_t index)
+{
+    struct map *intended = &keys->intended->map;
+    if (elements_count(&keys->notes) > 0 || items_count(map_items(intended, database)) > 0) {
+        return false;
+    }
+    key_value_share_database(intended, database, before);
+    keys->flushes[database] = index;
+    return true;
 }
 
 void affected_keys_collect(struct affected_keys *keys)
 {
+    keys->value_moves++;
     (void)map_lazy_free_step(&keys->intended->map, SIZE_MAX);
     (void)map_lazy_free_step(&keys->old->map, SIZE_MAX);
 }
@@ -145,6 +188,7 @@ void affected_keys_save(struct affected_keys *keys)
     if (!keys->saved.is_set) {
         keys->saved.is_set = true;
         keys->saved.notes = keys->notes;
+        memcpy(keys->saved.flushes, keys->flushes, sizeof keys->flushes);
         elements_share(keys->notes.root);
         savepoint_begin(&keys->saved.intended, &keys->intended->map);
         savepoint_begin(&keys->saved.old, &keys->old->map);
@@ -167,7 +211,9 @@ void affected_keys_roll_back(struct affected_keys *keys)
         keys->saved.is_set = false;
         elements_drop(keys->notes.root, &keys->intended->map.garbage);
         keys->notes = keys->saved.notes;
+        memcpy(keys->flushes, keys->saved.flushes, sizeof keys->flushes);
         forget_places(keys);
+        keys->value_moves++;
         savepoint_rollback(&keys->saved.intended, &keys->intended->map);
         savepoint_rollback(&keys->saved.old, &keys->old->map);
     }
@@ -180,25 +226,83 @@ void key_cursor_seek(struct key_cursor *cursor, struct key_name key)
     (void)encode(key, &cursor->position);
 }
 
+/* A cursor that has begun continues after its position. */
+static void seek(const struct key_cursor *cursor, const struct elements *elements, struct slice key,
+                 struct elements_place *ret_place)
+{
+    struct element element;
+    if (elements_find(elements, key, ret_place) && cursor->has_begun) {
+        (void)elements_next(elements, ret_place, &element);
+    }
+}
+
+static const struct elements *values_of(const struct affected_keys *keys, unsigned database)
+{
+    return &map_items(&keys->intended->map, database)->elements;
+}
+
+static void restore_places(struct key_cursor *cursor, const struct affected_keys *keys)
+{
+    const struct slice position = buf_slice(&cursor->position);
+    if (!cursor->has_begun || cursor->note_moves != keys->note_moves) {
+        seek(cursor, &keys->notes, position, &cursor->note_place);
+    }
+    if (!cursor->has_begun || cursor->value_moves != keys->value_moves) {
+        const struct key_name key = position.size > 0 ? decode(position) : (struct key_name){0};
+        cursor->database = key.database;
+        seek(cursor, values_of(keys, key.database), key.name, &cursor->value_place);
+    }
+    cursor->has_begun = true;
+    cursor->note_moves = keys->note_moves;
+    cursor->value_moves = keys->value_moves;
+}
+
+/* Returns the next key that may have an implied note. */
+static bool peek_value(struct key_cursor *cursor, const struct affected_keys *keys,
+                       struct key_name *ret_key)
+{
+    while (cursor->database < DATABASES) {
+        struct element element;
+        if (has_implied_notes(keys, cursor->database) &&
+            elements_at(values_of(keys, cursor->database), &cursor->value_place, &element)) {
+            *ret_key = (struct key_name){cursor->database, element.key};
+            return true;
+        }
+        elements_seek(values_of(keys, ++cursor->database), 0, &cursor->value_place);
+    }
+    return false;
+}
+
+static int compare_keys(struct key_name a, struct key_name b)
+{
+    return a.database != b.database ? (a.database < b.database ? -1 : 1)
+                                    : slice_compare_inline(a.name, b.name);
+}
+
 bool key_cursor_next(struct key_cursor *cursor, const struct affected_keys *keys,
                      struct key_name *ret_key, struct key_note *ret_note)
 {
-    struct element element;
-    if (!cursor->has_begun || cursor->note_moves != keys->note_moves) {
-        if (elements_find(&keys->notes, buf_slice(&cursor->position), &cursor->place) &&
-            cursor->has_begun) {
-            (void)elements_next(&keys->notes, &cursor->place, &element);
-        }
-        cursor->has_begun = true;
-        cursor->note_moves = keys->note_moves;
-    }
-    if (!elements_next(&keys->notes, &cursor->place, &element)) {
+    struct element note;
+    struct key_name key = {0};
+    restore_places(cursor, keys);
+    const bool has_note = elements_at(&keys->notes, &cursor->note_place, &note);
+    const bool has_value = peek_value(cursor, keys, &key);
+    if (!has_note && !has_value) {
         return false;
     }
-    buf_set(&cursor->position, element.key);
-    *ret_key =
-        (struct key_name){cursor->position.data[0], slice_after(buf_slice(&cursor->position), 1)};
-    unpack(element.value, ret_note);
+    const int order = !has_value ? -1 : !has_note ? 1 : compare_keys(decode(note.key), key);
+    if (order <= 0) {
+        key = decode(note.key);
+        unpack(note.value, ret_note);
+        (void)elements_next(&keys->notes, &cursor->note_place, &note);
+    } else {
+        *ret_note = implied_note(keys, key.database);
+    }
+    if (order >= 0) {
+        struct element value;
+        (void)elements_next(values_of(keys, key.database), &cursor->value_place, &value);
+    }
+    *ret_key = decode(encode(key, &cursor->position));
     return true;
 }
 

@@ -2,6 +2,9 @@
  * The keys that the mistake has changed, in key order, each with a struct key_note. An open key
  * also has an *intended value*: the value that it would have without the mistake. If there is none,
  * the key would not exist.
+ *
+ * After a flush, the intended values are the old tree itself. Its keys all have the same note,
+ * which is *implied*: it is stored only once it changes.
  */
 #ifndef TOOLS_UNDO_AFFECTED_KEYS_H
 #define TOOLS_UNDO_AFFECTED_KEYS_H
@@ -66,7 +69,9 @@ struct affected_keys {
     struct kv *owners[2];        /* of these two */
     struct elements notes;       /* database u8, name ─► struct key_note */
     struct elements list_values; /* types/repair/repair.h */
-    uint64_t note_moves;         /* Counts the writes that invalidate places in `notes`. */
+    uint64_t flushes[DATABASES]; /* the entry of each database's implied note; 0: none */
+    uint64_t note_moves;         /* Counts the writes that invalidate places in `notes`, */
+    uint64_t value_moves;        /* and in `intended`. */
     /* The last search. The next one is mostly for the same key, or for the following note. */
     struct {
         struct buf key;
@@ -77,6 +82,7 @@ struct affected_keys {
     struct {
         bool is_set;
         struct elements notes;
+        uint64_t flushes[DATABASES];
         struct savepoint intended;
         struct savepoint old;
     } saved;
@@ -85,13 +91,21 @@ struct affected_keys {
 void affected_keys_init(struct affected_keys *keys);
 void affected_keys_done(struct affected_keys *keys); /* takes a zeroed struct */
 
+bool affected_keys_are_empty(const struct affected_keys *keys);
+
 bool affected_keys_get(struct affected_keys *keys, struct key_name key, struct key_note *ret_note);
 
 /* Stores the note. Drops the stored values of a settled key. */
 void affected_keys_put(struct affected_keys *keys, struct key_name key,
                        const struct key_note *note);
 
-/* Frees the values that were replaced or removed. */
+/* Opens all keys of a database in constant time, as deleted by the entry `index`. Removing an
+ * intended value takes its key out again. Returns false, and does nothing, if a note is stored or
+ * the database has affected keys. */
+bool affected_keys_open_database(struct affected_keys *keys, const struct map *before,
+                                 unsigned database, uint64_t index);
+
+/* Call it after changing intended values. Frees the values that were replaced or removed. */
 void affected_keys_collect(struct affected_keys *keys);
 
 /* A savepoint for all notes and values. While one is set, affected_keys_save does nothing. */
@@ -104,8 +118,11 @@ void affected_keys_roll_back(struct affected_keys *keys);
 struct key_cursor {
     struct buf position;
     bool has_begun;
-    uint64_t note_moves; /* when `place` was valid */
-    struct elements_place place;
+    uint64_t note_moves; /* when the places were valid */
+    uint64_t value_moves;
+    struct elements_place note_place;
+    unsigned database; /* of `value_place`, which finds the keys with implied notes */
+    struct elements_place value_place;
 };
 
 /* Makes a new cursor begin at this key. */

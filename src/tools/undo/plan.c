@@ -240,12 +240,23 @@ uint64_t planned_key_growth(const struct planned_key *key)
     return minus(weight, key->present == NULL ? 0 : item_weight(key->present));
 }
 
+static void put_result(const struct plan *plan, struct key_name key, struct key_note note,
+                       enum send_result result)
+{
+    note.attempts = (uint8_t)(note.attempts + (result == SEND_ACCEPTED));
+    note.result = (uint8_t)result;
+    affected_keys_put(&plan->tracker->keys, key, &note);
+}
+
 void plan_note_send(const struct plan *plan, struct key_name key, enum send_result result)
 {
     struct key_note note;
     if (affected_keys_get(&plan->tracker->keys, key, &note)) {
-        note.attempts = (uint8_t)(note.attempts + (result == SEND_ACCEPTED));
-        note.result = (uint8_t)result;
-        affected_keys_put(&plan->tracker->keys, key, &note);
+        put_result(plan, key, note, result);
     }
+}
+
+void plan_note_attempt(const struct plan *plan, const struct planned_key *key)
+{
+    put_result(plan, key->key, key->note, SEND_ACCEPTED);
 }

@@ -94,4 +94,7 @@ uint64_t planned_key_growth(const struct planned_key *key);
  * the result of that attempt. */
 void plan_note_send(const struct plan *plan, struct key_name key, enum send_result result);
 
+/* The same with SEND_ACCEPTED, for the key that plan_next has just returned. It saves a search. */
+void plan_note_attempt(const struct plan *plan, const struct planned_key *key);
+
 #endif

@@ -279,7 +279,7 @@ static bool wants_patch(const struct redis_writer *writer, const struct planned_
 bool redis_writer_add(struct redis_writer *writer, const struct planned_key *key)
 {
     const struct plan *plan = writer->base->plan;
-    plan_note_send(plan, key->key, SEND_ACCEPTED);
+    plan_note_attempt(plan, key);
     if (key->key.database == INDEXES_DATABASE) {
         return write_index(writer, key);
     }

@@ -27,8 +27,8 @@ enum {
     INTERRUPTED_MS = 10000, /* limits the retries after Ctrl-C */
     RETRY_MS = 50,
     POLL_NS = 1000 * 1000, /* A check for Ctrl-C is a system call, which takes longer than a key. */
-    RESERVED_PARTS = 16, /* of the memory for data stays free */
-    LAST_ROUNDS = 2,     /* correct undo's own writes after an error or Ctrl-C */
+    RESERVED_PARTS = 16,   /* of the memory for data stays free */
+    LAST_ROUNDS = 2,       /* correct undo's own writes after an error or Ctrl-C */
 };
 
 /* Keys are restored in this order. A counter may issue the ids of records, and workers expect to
@@ -264,9 +264,10 @@ static void run_rounds(struct repair *repair)
     }
     if (writer->error[0] == '\0' && (repair->is_full || repair->is_interrupted)) {
         (void)snprintf(writer->error, sizeof writer->error, "%s",
-                       repair->is_interrupted ? "interrupted"
-                                           : "the remaining keys do not fit into memory beside the "
-                                             "application's; free memory, or raise the limit");
+                       repair->is_interrupted
+                           ? "interrupted"
+                           : "the remaining keys do not fit into memory beside the "
+                             "application's; free memory, or raise the limit");
     }
     for (size_t i = 0; i < LAST_ROUNDS && is_stopping(repair) && repair->follows; i++) {
         (void)run_round(repair, true);

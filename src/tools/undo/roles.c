@@ -11,7 +11,7 @@ enum { LONG_STRING_SIZE = 4096 };
 
 static bool may_touch_open_key(struct tracker *tracker, const struct command *command)
 {
-    if (elements_count(&tracker->keys.notes) == 0) {
+    if (affected_keys_are_empty(&tracker->keys)) {
         return false;
     }
     if (command_is_internal(command) || operation_has(command->operation, HAS_POSITION) ||
@@ -120,7 +120,7 @@ enum write_role role_of_entry(struct tracker *tracker, const struct entry *entry
     struct command command;
     struct patch_mark mark;
     struct key_note note;
-    if (elements_count(&tracker->keys.notes) == 0 ||
+    if (affected_keys_are_empty(&tracker->keys) ||
         command_decode(entry_command(entry->kind, entry->payload), &command) != 0 ||
         command.session == 0) {
         return ROLE_NONE;

@@ -190,7 +190,7 @@ static int check_restore_point(struct undo *undo)
         return tool_error("undo", EXIT_USAGE, "--until must be after the moment, %s",
                           time_text_local(moment.time_ms).text);
     }
-    undo->has_match = elements_count(&undo->tracker.keys.notes) > 0 || has_keys(undo, mistake);
+    undo->has_match = !affected_keys_are_empty(&undo->tracker.keys) || has_keys(undo, mistake);
     return undo->has_match || undo->request->is_part ? EXIT_DONE : fail_without_keys(undo);
 }
 

@@ -84,7 +84,8 @@ bool tracker_is_restored(const struct tracker *tracker, const struct item *inten
 static void set_restored(struct key_note *note, const struct item *present)
 {
     note->state = KEY_RESTORED;
-    note->restored_revision = present != NULL && !key_note_was_sent(note) ? present->facts.modify : 0;
+    note->restored_revision =
+        present != NULL && !key_note_was_sent(note) ? present->facts.modify : 0;
 }
 
 /* ---- leases ---- */
@@ -124,9 +125,11 @@ static void key_lease_adopt(struct key_note *note, struct key_name key, struct m
 
 /* ---- writes of the mistake, and of undo ---- */
 
-static bool is_shared(const struct tracker *tracker, struct key_name key)
+/* Returns by how much the TTLs of a key that is opened now are extended. */
+static uint64_t ttl_shift_ms(struct tracker *tracker)
 {
-    return (tracker->shared_databases >> key.database & 1) != 0;
+    return tracker->role == ROLE_OWN ? 0
+                                     : minus(tracker->shift_to_ms, intended_map(tracker)->time_ms);
 }
 
 static void open_key(struct tracker *tracker, const struct map *before,
@@ -146,14 +149,7 @@ static void open_key(struct tracker *tracker, const struct map *before,
         key_value_remove(intended, key);
         return;
     }
-    const uint64_t shift_ms = is_own ? 0 : minus(tracker->shift_to_ms, intended->time_ms);
-    struct item room;
-    const bool is_stored = is_shared(tracker, key) &&
-                           map_find_stored(tracker->after, key.database, key.name, &room) == NULL &&
-                           (shift_ms == 0 || item_earliest(item) == UINT64_MAX);
-    if (!is_stored) {
-        key_value_store_shifted(intended, key, item, intended->time_ms, shift_ms);
-    }
+    key_value_store_shifted(intended, key, item, intended->time_ms, ttl_shift_ms(tracker));
     if (key.database == ETCD_KEYS_DATABASE) {
         key_lease_note(note, item, before, tracker->after);
     }
@@ -170,8 +166,7 @@ static bool is_repaired(struct tracker *tracker, const struct item *intended,
             patch_is_complete(intended, present));
 }
 
-/* Returns whether the write has opened the key. */
-static bool add_mistake(struct tracker *tracker, const struct map *before,
+static void add_mistake(struct tracker *tracker, const struct map *before,
                         const struct key_change *change, uint64_t index)
 {
     const struct key_name key = change->key;
@@ -179,7 +174,7 @@ static bool add_mistake(struct tracker *tracker, const struct map *before,
     const bool is_known = affected_keys_get(&tracker->keys, key, &note);
     const bool is_own = tracker->role == ROLE_OWN;
     if (!is_known && (is_own || !mistake_has_key(tracker->mistake, before, key))) {
-        return false;
+        return;
     }
     const bool was_open = is_known && key_note_is_open(&note);
     if (!was_open) {
@@ -204,7 +199,6 @@ static bool add_mistake(struct tracker *tracker, const struct map *before,
         set_restored(&note, present);
     }
     affected_keys_put(&tracker->keys, key, &note);
-    return !was_open;
 }
 
 /* An entry of undo ends by appending to the change stream, which is not a write of undo. */
@@ -215,44 +209,58 @@ static bool is_own_change_stream(const struct tracker *tracker, const struct key
            changes_is_stream(tracker->after, change->key.database, change->key.name);
 }
 
-/* If the write has deleted most keys of a database that has no intended values yet, copying them
- * would double the memory. So the intended values begin as the old tree, without the keys that
- * still exist. */
-static void share_deleted_keys(struct tracker *tracker, const struct map *before, unsigned database)
+/* If the mistake begins by deleting most keys of a database, copying them would double the memory.
+ * So this opens the whole database, without the keys that are left. */
+static bool open_database(struct tracker *tracker, const struct map *before, unsigned database,
+                          uint64_t index)
 {
-    struct map *intended = intended_map(tracker);
     const struct items *left = map_items(tracker->after, database);
-    if ((tracker->mistake->databases >> database & 1) == 0 ||
+    if (tracker->role != ROLE_MISTAKE || (tracker->mistake->databases >> database & 1) == 0 ||
         items_count(left) >= items_count(map_items(before, database)) / 2 ||
-        items_count(map_items(intended, database)) > 0) {
-        return;
+        !affected_keys_open_database(&tracker->keys, before, database, index)) {
+        return false;
     }
     struct elements_place place;
     struct item room;
-    key_value_share_database(intended, database, before);
-    tracker->shared_databases |= 1U << database;
     items_seek(left, slice_of(NULL, 0), &place);
     while (items_next(left, &place, &room) != NULL) {
-        key_value_remove(intended, (struct key_name){database, room.key});
+        key_value_remove(intended_map(tracker), (struct key_name){database, room.key});
     }
+    return true;
+}
+
+/* Whether open_database has already done what add_mistake would do for this changed key. */
+static bool is_plain_loss(struct tracker *tracker, const struct map *before,
+                          const struct key_change *change)
+{
+    const struct key_name key = change->key;
+    struct item room;
+    return map_find_stored(tracker->after, key.database, key.name, &room) == NULL &&
+           mistake_has_key(tracker->mistake, before, key) &&
+           (item_earliest(change->before) == UINT64_MAX || ttl_shift_ms(tracker) == 0);
 }
 
 static void add_all_mistakes(struct tracker *tracker, const struct map *before, uint64_t index)
 {
     struct changed_keys keys = changes_since(tracker, before);
     struct map *intended = intended_map(tracker);
+    uint32_t opened = 0; /* a bit for each database */
     for (unsigned i = 0; i < least(before->database_count, DATABASES); i++) {
-        share_deleted_keys(tracker, before, i);
+        opened |= (uint32_t)open_database(tracker, before, i, index) << i;
     }
     for (struct key_change change; changed_keys_read(&keys, intended->time_ms, &change);) {
-        const bool has_opened = is_real_change(tracker, &change) &&
-                                !is_own_change_stream(tracker, &change) &&
-                                add_mistake(tracker, before, &change, index);
-        if (!has_opened && is_shared(tracker, change.key)) {
+        const bool is_changed =
+            is_real_change(tracker, &change) && !is_own_change_stream(tracker, &change);
+        if ((opened >> change.key.database & 1) != 0) {
+            if (is_changed && is_plain_loss(tracker, before, &change)) {
+                continue;
+            }
             key_value_remove(intended, change.key);
         }
+        if (is_changed) {
+            add_mistake(tracker, before, &change, index);
+        }
     }
-    tracker->shared_databases = 0;
 }
 
 /* ---- later writes ---- */
@@ -493,7 +501,7 @@ static void on_etcd_operation(void *context, const struct etcd_operation *operat
     struct key_change change;
     if (operation->is_put) {
         find_change(tracker, &tracker->before, key, &change);
-        (void)add_mistake(tracker, &tracker->before, &change, tracker->entry->index);
+        add_mistake(tracker, &tracker->before, &change, tracker->entry->index);
         return;
     }
     const struct items *items = map_items(&tracker->before, ETCD_KEYS_DATABASE);
@@ -504,7 +512,7 @@ static void on_etcd_operation(void *context, const struct etcd_operation *operat
         key.name = room.key;
         find_change(tracker, &tracker->before, key, &change);
         if (is_real_change(tracker, &change)) {
-            (void)add_mistake(tracker, &tracker->before, &change, tracker->entry->index);
+            add_mistake(tracker, &tracker->before, &change, tracker->entry->index);
         }
     }
 }
@@ -561,7 +569,8 @@ static void on_guard(struct write_observer *observer, const struct command *guar
     struct tracker *tracker = CONTAINER_OF(observer, struct tracker, observer);
     const struct key_name key = {guard->database, guard->key};
     struct key_note note;
-    if (guard->has_expected && tracker->entry_role != ROLE_OWN && affected_keys_get(&tracker->keys, key, &note)) {
+    if (guard->has_expected && tracker->entry_role != ROLE_OWN &&
+        affected_keys_get(&tracker->keys, key, &note)) {
         note.guard_index = tracker->entry->index;
         affected_keys_put(&tracker->keys, key, &note);
     }

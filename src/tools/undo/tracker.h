@@ -55,7 +55,6 @@ struct tracker {
     enum write_role role;
     struct map before; /* a fork, unless the role is ROLE_NONE */
     const struct map *after;
-    uint32_t shared_databases; /* a bit for each one whose deleted keys are already stored */
     struct trial trial;
     uint64_t visited; /* keys */
 };

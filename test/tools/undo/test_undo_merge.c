@@ -380,18 +380,18 @@ static void set_many_keys(struct site *site)
 static void keys_return_after_a_write_that_deletes_most_of_a_database(void **state)
 {
     (void)state;
-    CHECK_EXAMPLES(RESTORED("mset k 1 a 1; flushall; mset k 2 a 2; flushall", "2"),
-                   RESTORED("mset k 1 a 1; flushall; mset b 1 c 1; flushall", "1"),
-                   KEPT("mset k 1 a 1; flushall; del k a; mset a 1 b 1; flushall", "", DELETED),
-                   RESTORED("set k 2; move k 1; mset k 1 a 1 b 1 c 1; swapdb 0 1", "1",
-                            .mistake = "swapdb"),
-                   {.history = "mset k 1 a 1 b 1 c 1; del a b c; incr k",
-                    .value = "2",
-                    .outcome = OUTCOMES,
-                    .mistake = "del"});
+    CHECK_EXAMPLES(
+        RESTORED("mset k 1 a 1; flushall; mset k 2 a 2; flushall", "2"),
+        RESTORED("mset k 1 a 1; flushall; mset b 1 c 1; flushall", "1"),
+        KEPT("mset k 1 a 1; flushall; del k a; mset a 1 b 1; flushall", "", DELETED),
+        RESTORED("set k 2; move k 1; mset k 1 a 1 b 1 c 1; swapdb 0 1", "1", .mistake = "swapdb"),
+        {.history = "mset k 1 a 1 b 1 c 1; del a b c; incr k",
+         .value = "2",
+         .outcome = OUTCOMES,
+         .mistake = "del"});
 }
 
-static void a_flush_does_not_copy_the_lost_values(void **state)
+static void a_flush_takes_no_memory_for_each_key(void **state)
 {
     (void)state;
     struct site site;
@@ -404,7 +404,7 @@ static void a_flush_does_not_copy_the_lost_values(void **state)
     tree_memory_count(&allocated);
     play(&site, "flushall");
     tree_memory_count(NULL);
-    assert_true(allocated < MANY_KEYS * VALUE_SIZE / 4);
+    assert_true(allocated < 8 * MANY_KEYS);
     assert_int_equal(site_plan_round(&site, false), MANY_KEYS);
     key_value_drop_fork(&kept);
     site_done(&site);
@@ -477,7 +477,7 @@ int main(void)
         cmocka_unit_test(a_guard_notices_deletes_that_leave_no_other_trace),
         cmocka_unit_test(a_transaction_that_is_rolled_back_does_not_count),
         cmocka_unit_test(keys_return_after_a_write_that_deletes_most_of_a_database),
-        cmocka_unit_test(a_flush_does_not_copy_the_lost_values),
+        cmocka_unit_test(a_flush_takes_no_memory_for_each_key),
         cmocka_unit_test(a_flush_keeps_only_the_selected_values),
         cmocka_unit_test(a_plan_shows_the_writes_between_its_steps),
         cmocka_unit_test(undo_leaves_a_change_stream_with_the_name_of_a_lost_key_alone),
