@@ -41,6 +41,8 @@ static bool apply(struct moment *moment, const struct entry *entry, bool is_void
     } else if (!moment->apply(moment, entry, command)) {
         return false;
     }
+    /* An entry may drop far more nodes than it frees. A server frees them between its turns. */
+    (void)kv_lazy_free_step(state->kv, SIZE_MAX);
     state->term = entry->term;
     if (entry->kind == ENTRY_MEMBERSHIP) {
         buf_set(&state->membership, entry->payload);

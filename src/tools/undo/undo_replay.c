@@ -2,6 +2,7 @@
 
 #include "base/fixed_text.h"
 #include "config/program/clock.h"
+#include "store/kv/kv.h"
 #include "tools/history/history_place.h"
 #include "tools/undo/writers.h"
 
@@ -46,6 +47,7 @@ static bool on_entries(struct log_fetch *fetch, struct slice entries, const stru
         size_t size;
         CHECK(entry_decode(entries, &entry, &size) == 0);
         CHECK(apply(&replay->log.moment, &entry, entry_command(entry.kind, entry.payload)));
+        (void)kv_lazy_free_step(undo_replay_state(replay), SIZE_MAX);
         entries = slice_after(entries, size);
     }
     return fetch->voided_index == 0;

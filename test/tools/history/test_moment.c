@@ -15,6 +15,7 @@ struct fake {
     uint64_t missing;    /* the index of an entry that is not delivered */
     uint64_t voided;     /* the index of a void entry */
     uint64_t wrong_mark; /* the index of a mark with a wrong digest */
+    uint64_t wasteful;   /* the index of an entry that puts many keys and deletes all */
     struct moment moment;
 };
 
@@ -27,6 +28,24 @@ static struct entry entry_at(uint64_t index, struct buf *payload)
     struct command batch = command_batch(buf_slice(&commands), true);
     batch.options = (index >= SERIES_FIRST && index < SERIES_LAST ? OPTION_CONTINUED : 0U) |
                     (index > SERIES_FIRST && index <= SERIES_LAST ? OPTION_CONTINUES : 0U);
+    buf_clear(payload);
+    command_encode(&batch, payload);
+    buf_done(&commands);
+    return (struct entry){index, 1, index * 1000, ENTRY_COMMAND, buf_slice(payload)};
+}
+
+static struct entry wasteful_entry_at(uint64_t index, struct buf *payload)
+{
+    static const uint8_t value[200];
+    struct buf commands = {0};
+    for (uint64_t key = 0; key < 900; key++) {
+        const struct command put = {.operation = OPERATION_PUT,
+                                    .key = slice_of(&key, sizeof key),
+                                    .value = slice_of(value, sizeof value)};
+        command_encode_into_batch(&put, &commands);
+    }
+    command_encode_into_batch(&(struct command){.operation = OPERATION_CLEAR}, &commands);
+    const struct command batch = command_batch(buf_slice(&commands), true);
     buf_clear(payload);
     command_encode(&batch, payload);
     buf_done(&commands);
@@ -53,7 +72,8 @@ static bool read_entries(struct history *history, const struct history_range *ra
     const struct fake *fake = CONTAINER_OF(history, struct fake, history);
     struct buf payload = {0};
     for (uint64_t index = from; index <= range->last.index; index++) {
-        const struct entry entry = entry_at(index, &payload);
+        const struct entry entry =
+            (index == fake->wasteful ? wasteful_entry_at : entry_at)(index, &payload);
         if ((index != fake->missing &&
              !visitor->on_entry(visitor, &entry, index == fake->voided)) ||
             (index == fake->wrong_mark && !visitor->on_mark(visitor, index, 1))) {
@@ -166,6 +186,16 @@ static void a_revision_of_two_chains_needs_a_choice(void **state)
     history_free(&fake.history);
 }
 
+static void a_replay_frees_the_memory_of_deleted_keys(void **state)
+{
+    (void)state;
+    struct fake fake = {.wasteful = LAST};
+    add_chain(&fake, 7);
+    assert_int_equal(keys_at(&fake, MOMENT_END, 0), 0);
+    assert_true(kv_lazy_free_step(fake.moment.state.kv, 0));
+    history_free(&fake.history);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -175,6 +205,7 @@ int main(void)
         cmocka_unit_test(a_wrong_digest_at_the_target_is_an_error),
         cmocka_unit_test(a_void_entry_has_no_effect),
         cmocka_unit_test(a_revision_of_two_chains_needs_a_choice),
+        cmocka_unit_test(a_replay_frees_the_memory_of_deleted_keys),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
