@@ -187,6 +187,13 @@ static void note_request(struct model *model, const struct command *command)
         model->keys[i].is_named = true;
         model->keys[i].is_trimmed = model->keys[i].is_trimmed || is_wide;
     }
+    /* The row does not say where the key after STORE is. */
+    struct reader options = reader_of(command->arguments);
+    while (command_has(command, ROW_STORES) && options.left > 0) {
+        if (slice_is_one_of(reader_sized(&options), "store storedist") && options.left > 0) {
+            key_of(model, command->database, reader_sized(&options))->is_named = true;
+        }
+    }
     struct command_keys keys;
     command_keys_begin(&keys, command);
     for (struct slice word; !command_is_internal(command) && command_keys_next(&keys, &word);) {
