@@ -55,12 +55,10 @@ static struct slice pack(struct key_note *note)
     const uint8_t *bytes = (const uint8_t *)note;
     size_t size = sizeof *note;
     note->last -= note->first;
-    while (size > sizeof(uint64_t) && get_u64(bytes + size - sizeof(uint64_t)) == 0) {
-        size -= sizeof(uint64_t);
+    while (size > sizeof(uint32_t) && get_u32(bytes + size - sizeof(uint32_t)) == 0) {
+        size -= sizeof(uint32_t);
     }
-    const size_t half = sizeof(uint32_t);
-    return slice_of(
-        bytes, size > sizeof(uint64_t) && get_u32(bytes + size - half) == 0 ? size - half : size);
+    return slice_of(bytes, size);
 }
 
 static void unpack(struct slice bytes, struct key_note *ret_note)
@@ -166,7 +164,8 @@ bool affected_keys_open_database(struct affected_keys *keys, const struct map *b
                                  unsigned database, uint64_t index)
 {
     struct map *intended = &keys->intended->map;
-    if (elements_count(&keys->notes) > 0 || items_count(map_items(intended, database)) > 0) {
+    if (index == 0 || elements_count(&keys->notes) > 0 ||
+        items_count(map_items(intended, database)) > 0) {
         return false;
     }
     key_value_share_database(intended, database, before);
