@@ -278,6 +278,7 @@ tools_sources = files(
     'undo/key_value.c',
     'undo/merge.c',
     'undo/mistake.c',
+    'undo/observer.c',
     'undo/patch.c',
     'undo/plan.c',
     'undo/redis_writer.c',

@@ -86,6 +86,15 @@ void tracker_skip(struct tracker *tracker, const struct map *before, const struc
 bool tracker_is_restored(const struct tracker *tracker, const struct item *intended,
                          const struct item *present, uint64_t time_ms);
 
+/* ---- for observer.c ---- */
+
+/* Adds the current write, which has turned tracker->before into `map`. */
+void tracker_add_write(struct tracker *tracker, const struct map *map,
+                       const struct command *command, const struct reply *reply);
+
+/* The same for all writes of the current entry, which is undo's own. */
+void tracker_add_own_entry(struct tracker *tracker);
+
 /* ---- roles.c ---- */
 
 /* Returns the role of all writes of the entry, or ROLE_NONE if it depends on the write. */
