@@ -6,7 +6,9 @@
 #include "base/hash_table.h"
 
 #include "base/assert.h"
+#include "base/hash_table_prefetch.h"
 #include "base/memory.h"
+#include "base/prefetch.h"
 
 #include <stdlib.h>
 
@@ -106,6 +108,33 @@ static struct hash_node *search(struct hash_node *node, uint64_t hash)
 struct hash_node *hash_table_find(const struct hash_table *table, uint64_t hash)
 {
     return table->count == 0 ? NULL : search(*bucket_of(table, hash), hash);
+}
+
+void hash_table_prefetch(const struct hash_table *table, const uint64_t hashes[], size_t count)
+{
+    CHECK(count <= HASH_PREFETCH_MAX);
+    if (table->count == 0) {
+        return;
+    }
+    struct hash_node *const *links[2 * HASH_PREFETCH_MAX];
+    for (size_t i = 0; i < count; i++) {
+        links[i] = bucket_of(table, hashes[i]);
+        PREFETCH(links[i]);
+        const size_t added = table->bucket_count + i;
+        links[count + i] = bucket_of(table, added - highest_bit(added));
+    }
+    count *= 2;
+    while (count > 0) { /* Each round follows one link of every chain. */
+        size_t left = 0;
+        for (size_t i = 0; i < count; i++) {
+            const struct hash_node *node = *links[i];
+            if (node != NULL) {
+                PREFETCH(node);
+                links[left++] = &node->next;
+            }
+        }
+        count = left;
+    }
 }
 
 struct hash_node *hash_node_next(const struct hash_node *node)
