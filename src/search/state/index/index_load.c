@@ -3,6 +3,7 @@
 #include "search/state/index/saved_index.h"
 
 #include "base/hash.h"
+#include "base/hash_table_prefetch.h"
 #include "base/memory.h"
 #include "base/mutation.h"
 #include "search/state/index/engine.h"
@@ -15,6 +16,12 @@ enum { KEY_WORK = 1000, CELL_WORK = 4, RELEASED_TERMS = LIMIT(1024, 2) /* in one
 
 static const uint32_t UNKNOWN = UINT32_MAX;
 
+/* The ids that a term of the file and its stem have in the index; or UNKNOWN. */
+struct loaded_term {
+    uint32_t id;
+    uint32_t stem;
+};
+
 struct index_load {
     struct search_index *index; /* NULL: it has let the load go */
     enum { NODE_EXPECTED, NODE_READS, NODE_GONE } node;
@@ -25,10 +32,9 @@ struct index_load {
     bool is_rejected;
     bool is_starved;
     struct buf entries;
-    size_t taken; /* bytes of them */
-    /* For each term of the file: its id in the index, and that of its stem; or UNKNOWN. */
-    uint32_t *terms;
-    uint32_t *stems;
+    size_t taken;      /* bytes of them */
+    size_t prefetched; /* the same */
+    struct loaded_term *terms;
     size_t term_count;
     size_t term_capacity;
 };
@@ -49,54 +55,102 @@ static enum load_result reject(struct index_load *load)
     return KEY_IS_UNSAVED;
 }
 
+/* ---- decoding ---- */
+
+struct entry {
+    uint8_t kind;
+    uint32_t number;   /* of a term */
+    uint32_t space;    /* of a term; the prefix of a record */
+    struct slice text; /* of a term; the key of a record */
+    struct reader rest;
+};
+
+/* Returns false if the entries end within the next one. */
+static inline bool read_entry(struct reader *entries, struct entry *ret_entry)
+{
+    struct entry entry = {.rest = reader_of(reader_sized(entries))};
+    if (entries->failed) {
+        return false;
+    }
+    entry.kind = reader_u8(&entry.rest);
+    if (entry.kind == SAVED_TERM) {
+        entry.number = reader_u32(&entry.rest);
+        entry.space = reader_u16(&entry.rest);
+        entry.text = reader_bytes(&entry.rest, entry.rest.left);
+    } else if (entry.kind == SAVED_RECORD) {
+        entry.space = reader_u16(&entry.rest);
+        entry.text = reader_sized(&entry.rest);
+    }
+    *ret_entry = entry;
+    return true;
+}
+
+struct saved_run {
+    uint32_t field;
+    uint32_t kind;
+    struct slice terms;
+    uint64_t bits; /* of a number */
+    uint32_t rest;
+};
+
+static inline struct saved_run read_run(struct reader *runs)
+{
+    struct saved_run run = {.field = reader_u16(runs)};
+    run.kind = reader_u16(runs);
+    if (run.kind < RUN_NUMBER) {
+        run.terms = reader_sized(runs);
+    } else {
+        run.bits = reader_u64(runs);
+        run.rest = run.kind == RUN_NUMBER_WITH_REST ? reader_u32(runs) : 0;
+    }
+    return run;
+}
+
 /* ---- terms ---- */
 
 static void resize_terms(struct index_load *load, size_t capacity)
 {
-    const size_t size = load->term_capacity * sizeof(uint32_t);
-    uint64_t *memory = &load->index->memory;
-    load->terms = counted_resize(load->terms, size, capacity * sizeof(uint32_t), memory);
-    load->stems = counted_resize(load->stems, size, capacity * sizeof(uint32_t), memory);
+    load->terms = counted_resize(load->terms, load->term_capacity * sizeof *load->terms,
+                                 capacity * sizeof *load->terms, &load->index->memory);
     load->term_capacity = capacity;
 }
 
-static enum load_result take_term(struct index_load *load, struct reader entry)
+static enum load_result take_term(struct index_load *load, const struct entry *entry)
 {
     struct search_index *index = load->index;
-    const size_t number = reader_u32(&entry);
-    const uint32_t space = reader_u16(&entry);
-    if (entry.failed || (space < SPACE_WORDS && space >= index->schema->field_count)) {
+    const size_t number = entry->number;
+    if (entry->rest.failed ||
+        (entry->space < SPACE_WORDS && entry->space >= index->schema->field_count)) {
         return reject(load);
     }
     if (number >= load->term_capacity) {
         const size_t capacity = number + number / 2 + 1;
-        if (!index_has_room(index, 2 * sizeof(uint32_t) * capacity)) {
+        if (!index_has_room(index, capacity * sizeof *load->terms)) {
             return reject(load);
         }
         resize_terms(load, capacity);
     }
     for (; load->term_count <= number; load->term_count++) {
-        load->terms[load->term_count] = UNKNOWN;
+        load->terms[load->term_count].id = UNKNOWN;
     }
-    struct term *term = term_obtain(index, space, slice_of(entry.at, entry.left));
+    struct term *term = term_obtain(index, entry->space, entry->text);
     if (term == NULL) {
         return KEY_LACKS_ROOM;
     }
     term->references++;
-    if (load->terms[number] != UNKNOWN) { /* The saved index had reused the id. */
-        term_unref(index, term_at(index, load->terms[number]));
+    if (load->terms[number].id != UNKNOWN) { /* The saved index had reused the id. */
+        term_unref(index, term_at(index, load->terms[number].id));
     }
-    load->terms[number] = term->id;
-    load->stems[number] = term->size < STEMMED_SIZE_MIN ? term->id : UNKNOWN;
+    load->terms[number] =
+        (struct loaded_term){term->id, term->size < STEMMED_SIZE_MIN ? term->id : UNKNOWN};
     return KEY_IS_UNSAVED;
 }
 
-static bool find_stem(struct index_load *load, uint32_t number)
+static bool find_stem(struct search_index *index, struct loaded_term *word)
 {
-    struct search_index *index = load->index;
     const struct term *stem =
-        term_obtain_stem(index, term_at(index, load->terms[number]), index->schema->language);
-    load->stems[number] = stem == NULL ? UNKNOWN : stem->id;
+        term_obtain_stem(index, term_at(index, word->id), index->schema->language);
+    word->stem = stem == NULL ? UNKNOWN : stem->id;
     return stem != NULL;
 }
 
@@ -109,16 +163,17 @@ static enum load_result put_terms(struct index_load *load, struct slice saved, b
     size_t count = 0;
     for (size_t at = 0; at + sizeof(uint32_t) <= saved.size; at += sizeof(uint32_t)) {
         const uint32_t number = get_u32(saved.data + at);
-        if (number >= load->term_count || load->terms[number] == UNKNOWN) {
+        if (number >= load->term_count || load->terms[number].id == UNKNOWN) {
             return reject(load);
         }
-        out[count++] = load->terms[number];
+        struct loaded_term *term = &load->terms[number];
+        out[count++] = term->id;
         if (has_stems) {
-            if (load->stems[number] == UNKNOWN && !find_stem(load, number)) {
+            if (term->stem == UNKNOWN && !find_stem(load->index, term)) {
                 return KEY_LACKS_ROOM;
             }
-            out[count] = load->stems[number] | CELL_IS_STEM;
-            count += load->stems[number] != load->terms[number];
+            out[count] = term->stem | CELL_IS_STEM;
+            count += term->stem != term->id;
         }
     }
     cells->size += count * sizeof *out;
@@ -126,36 +181,33 @@ static enum load_result put_terms(struct index_load *load, struct slice saved, b
     return KEY_IS_LOADED;
 }
 
-static enum load_result put_run(struct index_load *load, struct reader *entry, struct buf *cells)
+static enum load_result put_run(struct index_load *load, struct reader *runs, struct buf *cells)
 {
     const struct schema *schema = load->index->schema;
-    const uint32_t number = reader_u16(entry);
-    const uint32_t kind = reader_u16(entry);
-    if (number >= schema->field_count || kind > RUN_NUMBER_WITH_REST ||
-        (kind >= RUN_NUMBER && !field_has_column(&schema->fields[number]))) {
+    const struct saved_run run = read_run(runs);
+    if (runs->failed || run.field >= schema->field_count || run.kind > RUN_NUMBER_WITH_REST ||
+        (run.kind >= RUN_NUMBER && !field_has_column(&schema->fields[run.field]))) {
         return reject(load);
     }
-    uint32_t header[] = {number << 16 | kind, 0};
+    uint32_t header[] = {run.field << 16 | run.kind, 0};
     (void)buf_extend(cells, sizeof header);
     const size_t start = cells->size;
     enum load_result result = KEY_IS_LOADED;
-    if (kind >= RUN_NUMBER) {
-        const uint64_t bits = reader_u64(entry);
-        buf_append(cells, &bits, sizeof bits);
-        if (kind == RUN_NUMBER_WITH_REST) {
-            const uint32_t rest = reader_u32(entry);
-            buf_append(cells, &rest, sizeof rest);
-        } else if (double_is_large(double_from_bits(bits))) {
+    if (run.kind >= RUN_NUMBER) {
+        buf_append(cells, &run.bits, sizeof run.bits);
+        if (run.kind == RUN_NUMBER_WITH_REST) {
+            buf_append(cells, &run.rest, sizeof run.rest);
+        } else if (double_is_large(double_from_bits(run.bits))) {
             result = KEY_IS_UNSAVED; /* It may be rounded, so read the document again. */
         }
     } else {
         const bool has_stems =
-            kind == RUN_WORDS && (schema->fields[number].flags & FIELD_NOSTEM) == 0;
-        result = put_terms(load, reader_sized(entry), has_stems, cells);
+            run.kind == RUN_WORDS && (schema->fields[run.field].flags & FIELD_NOSTEM) == 0;
+        result = put_terms(load, run.terms, has_stems, cells);
     }
     header[1] = (uint32_t)((cells->size - start) / sizeof(uint32_t));
     memcpy(cells->data + start - sizeof header, header, sizeof header);
-    return entry->failed ? reject(load) : result;
+    return result;
 }
 
 /* `entry` continues after the key. */
@@ -190,16 +242,59 @@ static enum load_result take_record(struct index_load *load, struct reader entry
     return fits ? result : KEY_LACKS_ROOM;
 }
 
+/* ---- prefetching ---- */
+
+/* The many words of a long text overlap their cache misses without help. */
+static void prefetch_terms(const struct index_load *load, struct reader record)
+{
+    enum { FACTS_SIZE = 4 * sizeof(uint64_t) + sizeof(uint32_t), RUNS_SIZE_MAX = 256 };
+    (void)reader_bytes(&record, FACTS_SIZE);
+    while (!record.failed && record.left > 0 && record.left <= RUNS_SIZE_MAX) {
+        const struct slice terms = read_run(&record).terms;
+        for (size_t at = 0; at + sizeof(uint32_t) <= terms.size; at += sizeof(uint32_t)) {
+            const uint32_t number = get_u32(terms.data + at);
+            if (number < load->term_count) {
+                PREFETCH(&load->terms[number]);
+            }
+        }
+    }
+}
+
+/* Each entry needs lookups in large tables, which are much faster for many entries at once. */
+static void prefetch_entries(struct index_load *load, struct reader entries)
+{
+    const struct search_index *index = load->index;
+    uint64_t terms[HASH_PREFETCH_MAX];
+    uint64_t keys[HASH_PREFETCH_MAX];
+    size_t term_count = 0;
+    size_t key_count = 0;
+    struct entry entry;
+    for (size_t i = 0; i < HASH_PREFETCH_MAX && read_entry(&entries, &entry); i++) {
+        load->prefetched = load->entries.size - entries.left;
+        if (entry.kind == SAVED_TERM) {
+            terms[term_count++] = term_hash(index, entry.space, entry.text);
+        } else if (entry.kind == SAVED_RECORD) {
+            keys[key_count++] = record_hash(index, entry.text);
+            prefetch_terms(load, entry.rest);
+        }
+    }
+    hash_table_prefetch(&index->terms.by_hash, terms, term_count);
+    hash_table_prefetch(&index->records.by_hash, keys, key_count);
+}
+
 /* ---- for the engine ---- */
 
-/* Returns false if the entries end within the next one. */
-static bool peek_entry(struct index_load *load, struct slice *ret_entry)
+/* Returns false if the next entry is not complete. Otherwise it ends after `*ret_end` bytes. */
+static bool peek_entry(struct index_load *load, struct entry *ret_entry, size_t *ret_end)
 {
     for (;;) {
         struct reader entries = reader_of(buf_slice(&load->entries));
         (void)reader_bytes(&entries, load->taken);
-        *ret_entry = reader_sized(&entries);
-        if (!entries.failed) {
+        if (load->taken >= load->prefetched) {
+            prefetch_entries(load, entries);
+        }
+        if (read_entry(&entries, ret_entry)) {
+            *ret_end = load->entries.size - entries.left;
             return true;
         }
         load->is_rejected |= load->entries.size - load->taken > SAVED_ENTRY_SIZE_MAX;
@@ -208,6 +303,7 @@ static bool peek_entry(struct index_load *load, struct slice *ret_entry)
         }
         buf_consume(&load->entries, load->taken);
         load->taken = 0;
+        load->prefetched = 0;
         buf_append_slice(&load->entries, buf_slice(&load->block));
         buf_clear(&load->block);
     }
@@ -224,27 +320,25 @@ enum load_result index_load_key(struct search_index *index, struct source *sourc
 {
     struct index_load *load = index->load;
     load->is_starved = false;
-    for (struct slice bytes; !load->is_rejected && peek_entry(load, &bytes);) {
-        struct reader entry = reader_of(bytes);
-        const uint8_t kind = reader_u8(&entry);
+    struct entry entry;
+    for (size_t end; !load->is_rejected && peek_entry(load, &entry, &end);) {
         int order = -1; /* of the entry and the item */
-        if (kind == SAVED_RECORD) {
-            const size_t prefix = reader_u16(&entry);
-            const struct slice key = reader_sized(&entry);
-            order = prefix == index->scan.prefix  ? slice_compare(key, item->key)
+        if (entry.kind == SAVED_RECORD) {
+            const size_t prefix = entry.space;
+            order = prefix == index->scan.prefix  ? slice_compare(entry.text, item->key)
                     : prefix < index->scan.prefix ? -1
                                                   : 1;
         }
         if (order > 0) {
             return KEY_IS_UNSAVED;
         }
-        load->taken += sizeof(uint32_t) + bytes.size;
+        load->taken = end;
         if (order == 0) {
-            return take_record(load, entry, source, item, scratch);
+            return take_record(load, entry.rest, source, item, scratch);
         }
-        if (kind == SAVED_SEED) {
-            index->fingerprint_seed = reader_u64(&entry);
-        } else if (kind == SAVED_TERM && take_term(load, entry) == KEY_LACKS_ROOM) {
+        if (entry.kind == SAVED_SEED) {
+            index->fingerprint_seed = reader_u64(&entry.rest);
+        } else if (entry.kind == SAVED_TERM && take_term(load, &entry) == KEY_LACKS_ROOM) {
             return KEY_LACKS_ROOM;
         }
         index_note_work(index, KEY_WORK / 10);
@@ -268,7 +362,7 @@ bool index_load_finish_step(struct search_index *index)
             index_note_work(index, RELEASED_TERMS * KEY_WORK / 10);
             return false;
         }
-        const uint32_t id = load->terms[--load->term_count];
+        const uint32_t id = load->terms[--load->term_count].id;
         if (id != UNKNOWN) {
             term_unref(index, term_at(index, id));
         }

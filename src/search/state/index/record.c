@@ -10,14 +10,14 @@
 
 enum { KEY_WORK = 3000, VECTOR_BYTE_WORK = 4, VECTOR_OVERHEAD = 64 };
 
-static uint64_t hash_of(const struct search_index *index, struct slice key)
+uint64_t record_hash(const struct search_index *index, struct slice key)
 {
     return hash_bytes_seeded(key.data, key.size, index->seed);
 }
 
 struct key_record *record_find(const struct search_index *index, struct slice key)
 {
-    struct hash_node *node = hash_table_find(&index->records.by_hash, hash_of(index, key));
+    struct hash_node *node = hash_table_find(&index->records.by_hash, record_hash(index, key));
     while (node != NULL && !slice_equal(record_key((struct key_record *)node), key)) {
         node = hash_node_next(node);
     }
@@ -116,7 +116,8 @@ static struct key_record *new_record(struct search_index *index, struct slice ke
                                   .key_size = (uint32_t)key.size,
                                   .cell_count = (uint32_t)cell_count};
     slice_copy(record->cells, cells);
-    record->id = id_table_add(&index->records, &record->node, hash_of(index, key), &index->memory);
+    record->id =
+        id_table_add(&index->records, &record->node, record_hash(index, key), &index->memory);
     if (key.size > 0) {
         memcpy(record->cells + cell_count, key.data, key.size);
         key = slice_after(key, index->prefix_size);

@@ -104,6 +104,8 @@ static inline uint32_t field_weight(const struct schema_field *field)
     return field->weight > weight_max ? FREQUENCY_MAX : (uint32_t)field->weight;
 }
 
+uint64_t record_hash(const struct search_index *index, struct slice key);
+
 /* Returns NULL if the key has no record. */
 struct key_record *record_find(const struct search_index *index, struct slice key);
 

@@ -20,14 +20,14 @@ static size_t size_of(size_t text_size)
     return larger(offsetof(struct term, text) + text_size, sizeof(struct term));
 }
 
-static uint64_t hash_of(const struct search_index *index, uint32_t space, struct slice text)
+uint64_t term_hash(const struct search_index *index, uint32_t space, struct slice text)
 {
     return hash_bytes_seeded(text.data, text.size, index->seed + space);
 }
 
 struct term *term_find(const struct search_index *index, uint32_t space, struct slice text)
 {
-    struct hash_node *node = hash_table_find(&index->terms.by_hash, hash_of(index, space, text));
+    struct hash_node *node = hash_table_find(&index->terms.by_hash, term_hash(index, space, text));
     for (; node != NULL; node = hash_node_next(node)) {
         struct term *term = (struct term *)node;
         if (term->space == space && slice_equal(term_text(term), text)) {
@@ -51,7 +51,7 @@ struct term *term_obtain(struct search_index *index, uint32_t space, struct slic
     *term = (struct term){.size = (uint32_t)text.size, .space = (uint16_t)space};
     slice_copy(term->text, text);
     term->id =
-        id_table_add(&index->terms, &term->node, hash_of(index, space, text), &index->memory);
+        id_table_add(&index->terms, &term->node, term_hash(index, space, text), &index->memory);
     if (space <= SPACE_WORDS) {
         const uint64_t entry[] = {ordered_of_text(text, 0), term->id};
         sorted_list_add(terms_in_order(index, space), 2, entry, &index->memory);

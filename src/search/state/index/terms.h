@@ -38,6 +38,8 @@ static inline struct term *term_at(const struct search_index *index, uint32_t id
     return (struct term *)id_table_at(&index->terms, id);
 }
 
+uint64_t term_hash(const struct search_index *index, uint32_t space, struct slice text);
+
 /* Returns NULL if there is no such term. */
 struct term *term_find(const struct search_index *index, uint32_t space, struct slice text);
 
