@@ -63,6 +63,7 @@ search_state_sources = search_state_row_sources + files(
     'state/index/index.c',
     'state/index/index_load.c',
     'state/index/index_save.c',
+    'state/index/number_queue.c',
     'state/index/postings.c',
     'state/index/record.c',
     'state/index/record_cells.c',

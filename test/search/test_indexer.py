@@ -1,6 +1,8 @@
 """An index is complete whenever it answers, and neither it nor a query holds the server up."""
 
+import itertools
 import os
+import random
 import shlex
 import sys
 import time
@@ -67,6 +69,24 @@ def a_query_is_complete_right_after_a_definition_a_restart_or_a_failover(env: En
     leader.start()
     cluster.wait_equal()
     expect_reply(connect(leader), COUNT, [3799])
+
+
+@case(timeout=120)
+def numbers_that_change_during_a_scan_are_found_with_their_last_value(env: Environment) -> None:
+    client = connect(env.cluster(size=1).wait_leader())
+    count = 30000
+    numbers = dict(enumerate(random.sample(range(count), count)))
+    for batch in itertools.batched(numbers.items(), 1000):
+        client.pipeline([("HSET", f"k:{key}", "n", number) for key, number in batch])
+    succeed(client, CREATE)
+    while info(client)[b"indexing"]:
+        deleted, *changed = random.sample(range(count), 10)
+        numbers |= {key: random.randrange(count) for key in changed}
+        numbers.pop(deleted, None)
+        succeed(client, f"DEL k:{deleted}", *(f"HSET k:{key} n {numbers[key]}" for key in changed))
+    for low in range(0, count, 1000):
+        expect_reply(client, f"FT.SEARCH i '@n:[{low} {low + 999}]' LIMIT 0 0",
+                     [sum(low <= number < low + 1000 for number in numbers.values())])
 
 
 @case()

@@ -3,6 +3,7 @@
 
 #include "base/amounts.h"
 #include "base/mutation.h"
+#include "search/state/index/number_queue.h"
 #include "search/state/index/terms.h"
 #include "search/state/vector/vector_index.h"
 
@@ -312,23 +313,18 @@ static bool lacks_room(const struct search_engine *engine, const struct search_i
     return engine->scan_room < 0 && index_memory(index) > INDEX_FREE_MEMORY;
 }
 
-static bool has_all_keys(const struct search_index *index)
-{
-    return index->scan.prefix == index->schema->prefix_count;
-}
-
 bool scan_may_proceed(const struct search_engine *engine, const struct search_index *index)
 {
     const bool expects_room = engine->expects_room || !list_empty(&engine->dropped);
     return index_is_scanning(index) && index->freeze_count == 0 &&
-           (has_all_keys(index) ||
+           (index_has_all_keys(index) ||
             (!index_load_is_starved(index->load) && !(expects_room && lacks_room(engine, index))));
 }
 
 static void finish_step(struct catch_up *run, struct search_index *index)
 {
-    index->store = run->store;
-    if (!posting_queues_end_step(index) || !index_load_finish_step(index)) {
+    if (!posting_queues_end_step(index) || number_queues_step(index) ||
+        !index_load_finish_step(index)) {
         return;
     }
     for (; index->complete_fields < index->schema->field_count; index->complete_fields++) {
@@ -387,11 +383,12 @@ static struct search_index *scan_prefix(struct catch_up *run, struct search_inde
 struct search_index *scan_keys(struct catch_up *run, struct search_index *index)
 {
     while (catch_up_may_continue(run) && scan_may_proceed(run->engine, index)) {
-        if (has_all_keys(index)) {
+        index->store = run->store;
+        if (index_has_all_keys(index)) {
             finish_step(run, index);
         } else if (lacks_room(run->engine, index)) {
             index = engine_abandon(run->engine, index, &run->store->map);
-        } else {
+        } else if (!number_queues_step(index)) {
             index = scan_prefix(run, index);
         }
     }

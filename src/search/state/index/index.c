@@ -4,6 +4,7 @@
 #include "base/amounts.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "search/state/index/number_queue.h"
 #include "search/state/index/saved_index.h"
 #include "search/state/index/terms.h"
 #include "search/state/query/synonym_table.h"
@@ -266,6 +267,7 @@ void index_drop(struct search_index *index)
 bool index_free_step(struct search_index *index, size_t blocks)
 {
     for (size_t i = 0; i < index->schema->field_count; i++) {
+        number_queue_drop(index, &index->fields[i]);
         if (!sorted_list_free_step(&index->fields[i].sorted, &blocks, &index->memory)) {
             return false;
         }

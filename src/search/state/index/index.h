@@ -60,6 +60,7 @@ void id_table_done(struct id_table *table, uint64_t *memory);
 struct analyzer;
 struct index_load;
 struct index_save;
+struct number_queue;
 struct posting_queue;
 struct synonym_table;
 struct vector_index;
@@ -83,9 +84,10 @@ struct index_failures {
 struct field_index {
     /* NUMERIC and GEO: entries of number_entry_of. TAG: see terms_in_order. */
     struct sorted_list sorted;
-    double *column;          /* NUMERIC and GEO: each document's first value, or NaN */
-    int32_t *rests;          /* of those values; NULL until any value of the field has one */
-    uint64_t further_values; /* that are not in `column` */
+    double *column;             /* NUMERIC and GEO: each document's first value, or NaN */
+    int32_t *rests;             /* of those values; NULL until any value of the field has one */
+    uint64_t further_values;    /* that are not in `column` */
+    struct number_queue *queue; /* of entries that `sorted` still lacks; or NULL */
     struct vector_index *vectors;
     struct index_failures failures;
 };
@@ -204,6 +206,12 @@ static inline bool index_is_extending(const struct search_index *index)
 static inline bool index_is_scanning(const struct search_index *index)
 {
     return index->state == INDEX_SCANNING || index_is_extending(index);
+}
+
+/* Whether the scan has read its last key. */
+static inline bool index_has_all_keys(const struct search_index *index)
+{
+    return index->scan.prefix == index->schema->prefix_count;
 }
 
 static inline bool field_has_column(const struct schema_field *field)

@@ -2,6 +2,7 @@
 #include "search/state/index/record.h"
 
 #include "base/amounts.h"
+#include "search/state/index/number_queue.h"
 #include "search/state/index/terms.h"
 #include "search/state/query/query.h"
 
@@ -155,8 +156,12 @@ static bool post_number(struct search_index *index, uint32_t id, const struct va
     if (number.rest != 0 && field->rests == NULL && !add_rests(index, field)) {
         return false;
     }
-    sorted_list_add(&field->sorted, 2, number_entry_of(number, id).at, &index->memory);
-    if (!isnan(field->column[id])) {
+    const struct number_entry entry = number_entry_of(number, id);
+    const bool is_first = isnan(field->column[id]);
+    if (!is_first || !number_queue_add(index, run->field, entry)) {
+        sorted_list_add(&field->sorted, 2, entry.at, &index->memory);
+    }
+    if (!is_first) {
         field->further_values++;
     } else {
         field->column[id] = number.nearest;
@@ -199,6 +204,7 @@ static void unpost_number(struct search_index *index, uint32_t id, const struct 
 {
     struct field_index *field = &index->fields[run->field];
     sorted_list_remove(&field->sorted, 2, number_entry_of(run_number(run), id).at, &index->memory);
+    number_queue_note_removal(field->queue);
     field->further_values -= isnan(field->column[id]) ? 1 : 0;
     field->column[id] = NAN;
     index->posting_count--;
