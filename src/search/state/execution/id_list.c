@@ -11,6 +11,7 @@ enum {
     SORTED_ID_WORK = 200,
     /* A bitmap sorts faster than comparisons do if the list has one in this many ids. */
     BITMAP_SHARE = 4096,
+    STRIDE = 8, /* between the ids whose bits are set one after the other */
 };
 
 bool ids_reserve(struct search *search, struct id_list *ids, size_t count)
@@ -81,9 +82,13 @@ static bool sort_with_bitmap(struct search *search, struct id_list *ids)
     const uint32_t *end = ids->at + ids->count;
     for (const uint32_t *id = ids->at; id < end && search_is_running(search);) {
         const size_t count = least((size_t)(end - id), SPENDING_INTERVAL);
-        for (const uint32_t *last = id + count; id < last; id++) {
-            bitmap[*id / 64] |= UINT64_C(1) << *id % 64;
+        /* Neighbors often share a word, and would wait for each other's stores. */
+        for (size_t first = 0; first < STRIDE; first++) {
+            for (size_t i = first; i < count; i += STRIDE) {
+                bitmap[id[i] / 64] |= UINT64_C(1) << id[i] % 64;
+            }
         }
+        id += count;
         (void)search_spend(search, ID_WORK * count);
     }
     const bool is_sorted = read_bitmap(search, ids, bitmap, ids->count);

@@ -23,7 +23,10 @@ enum {
     KEPT_WORK = 200,
     DIGITS_WORK = 200,
     SORTED_WORK = 1000,
-    AHEAD = 16
+    BATCH = 64,         /* hits whose cache misses overlap */
+    SKIPPED_MAX = 4096, /* scores that are examined for one batch */
+    GROUP = 8,          /* scores that one branch skips */
+    AHEAD = 16,
 };
 
 static const uint64_t VALUE_MISSING = UINT64_MAX;
@@ -159,53 +162,99 @@ static void keep(struct ranking *ranking, struct ranked hit)
     *at = hit;
 }
 
-/* Returns the first position from `from` on whose score is not lower, or the end of a chunk. */
-static size_t skip_lower(struct search *search, size_t from, double score)
+/* Returns the hit that a better one would displace, or NULL if there is still room. */
+static const struct ranked *worst_of(const struct ranking *ranking)
 {
-    const double *scores = search->scores;
-    const size_t last = least(search->matches.count - 1, from | (SPENDING_INTERVAL - 1));
-    while (from < last && scores[from] < score) {
-        from++;
+    return ranking->few_count == ranking->wanted ? &ranking->few[ranking->wanted - 1] : NULL;
+}
+
+static void rank(struct ranking *ranking, uint32_t position)
+{
+    struct search *search = ranking->search;
+    const uint32_t id = search->matches.at[position];
+    const struct ranked *worst = worst_of(ranking);
+    struct ranked hit = {.position = position};
+    read_value(ranking, &hit, id);
+    if (worst != NULL && hit.value > worst->value) {
+        return;
     }
-    return from;
+    if (ranking->column != NULL && double_is_large(ranking->column[id])) {
+        read_digits(ranking, &hit, id);
+    }
+    hit.key_head = search->prefers_short_keys ? search_hit_key(search, position).size
+                                              : search->index->key_heads[id];
+    if (worst == NULL || compare(&hit, worst, ranking) < 0) {
+        keep(ranking, hit);
+    }
+}
+
+static inline double higher(double a, double b)
+{
+    return a > b ? a : b; /* fmax would be a call. */
+}
+
+static inline double highest_of_group(const double at[GROUP])
+{
+    return higher(higher(higher(at[0], at[1]), higher(at[2], at[3])),
+                  higher(higher(at[4], at[5]), higher(at[6], at[7])));
+}
+
+/* Finds the next positions from `*next` on whose scores are high enough. Returns their number. */
+static size_t take_by_score(const struct ranking *ranking, size_t *next, uint32_t positions[BATCH])
+{
+    const double *scores = ranking->search->scores;
+    const struct ranked *worst = worst_of(ranking);
+    const double lowest = worst != NULL ? scores[worst->position] : -(double)INFINITY;
+    const size_t end = least(ranking->search->matches.count, *next + SKIPPED_MAX);
+    size_t count = 0;
+    size_t at = *next;
+    while (at < end && count + GROUP <= BATCH) {
+        const size_t group_end = least(at + GROUP, end);
+        if (at + GROUP <= end && highest_of_group(scores + at) < lowest) {
+            at = group_end;
+        }
+        for (; at < group_end; at++) {
+            positions[count] = (uint32_t)at;
+            count += !(scores[at] < lowest);
+        }
+    }
+    *next = at;
+    return count;
+}
+
+/* The same for all positions. Values often rise with the ids, as times do, and the best hits should
+ * come first. */
+static size_t take_all(const struct ranking *ranking, size_t *next, uint32_t positions[BATCH])
+{
+    const size_t total = ranking->search->matches.count;
+    const bool is_backward = ranking->column != NULL && ranking->order->is_descending;
+    const size_t count = least(total - *next, BATCH);
+    for (size_t i = 0; i < count; i++) {
+        positions[i] = (uint32_t)(is_backward ? total - 1 - (*next + i) : *next + i);
+    }
+    *next += count;
+    return count;
 }
 
 static void rank_all(struct ranking *ranking)
 {
     struct search *search = ranking->search;
-    const uint32_t *ids = search->matches.at;
-    const size_t count = search->matches.count;
-    const uint64_t *key_heads = search->index->key_heads;
-    const struct ranked *worst = NULL;
-    /* Values often rise with the ids, as times do. The best hits should come first. */
-    const bool is_backward = ranking->column != NULL && ranking->order->is_descending;
     const bool is_by_score = ranking->order->by == BY_SCORE && search->scores != NULL;
-    for (size_t i = 0; i < count; i++) {
-        if (worst != NULL && is_by_score) {
-            i = skip_lower(search, i, search->scores[worst->position]);
-        }
-        struct ranked hit = {.position = (uint32_t)(is_backward ? count - 1 - i : i)};
-        if (!spend_each(search, i, is_by_score ? SCORE_WORK : HIT_WORK)) {
+    for (size_t next = 0; next < search->matches.count;) {
+        uint32_t positions[BATCH];
+        const size_t first = next;
+        const size_t count = is_by_score ? take_by_score(ranking, &next, positions)
+                                         : take_all(ranking, &next, positions);
+        if (!search_spend(search, (next - first) * (is_by_score ? SCORE_WORK : HIT_WORK))) {
             return;
         }
-        if (i + AHEAD < count && search->scores == NULL) {
-            const uint32_t later = ids[is_backward ? hit.position - AHEAD : hit.position + AHEAD];
-            PREFETCH(ranking->column != NULL ? (const void *)&ranking->column[later]
-                                             : &key_heads[later]);
+        for (size_t i = 0; i < count; i++) {
+            const uint32_t id = search->matches.at[positions[i]];
+            PREFETCH(ranking->column != NULL ? (const void *)&ranking->column[id]
+                                             : &search->index->key_heads[id]);
         }
-        read_value(ranking, &hit, ids[hit.position]);
-        if (worst != NULL && hit.value > worst->value) {
-            continue;
-        }
-        if (ranking->column != NULL && double_is_large(ranking->column[ids[hit.position]])) {
-            read_digits(ranking, &hit, ids[hit.position]);
-        }
-        hit.key_head = search->prefers_short_keys ? search_hit_key(search, hit.position).size
-                                                  : key_heads[ids[hit.position]];
-        if (worst == NULL || compare(&hit, worst, ranking) < 0) {
-            keep(ranking, hit);
-            const bool is_full = ranking->few_count == ranking->wanted;
-            worst = is_full ? &ranking->few[ranking->wanted - 1] : NULL;
+        for (size_t i = 0; i < count; i++) {
+            rank(ranking, positions[i]);
         }
     }
 }
