@@ -79,6 +79,33 @@ def a_frequency_too_high_for_a_posting_still_counts(env: Environment) -> None:
                  [2, b"0", b"700", b"1", b"600"])
 
 
+def with_common_word(count: int) -> list[str]:
+    """Most texts have `common`, some have `few`, and very few have `rare`."""
+    return [" ".join(random.choices(["common", "other", "few", "rare"], [600, 400, 10, 1],
+                                    k=random.randint(1, 9))) for _ in range(count)]
+
+
+def ranking(client: resp.Connection, query: str, offset: int = 0,
+            count: int = 10000) -> tuple[int, list[tuple[bytes, bytes]]]:
+    total, *hits = client.ask("FT.SEARCH", "i", query, "NOCONTENT", "WITHSCORES", "LIMIT", offset,
+                              count, "DIALECT", 2)
+    return total, list(zip(hits[::2], hits[1::2]))
+
+
+@case()
+def an_intersection_with_a_common_word_follows_updates(env: Environment) -> None:
+    texts = with_common_word(6000)
+    client = start(env, *texts)
+    for _ in range(3):
+        both = {b"%d" % number for number, text in enumerate(texts)
+                if {"few", "common"} <= set(text.split())}
+        hits = [hit for hit in ranking(client, "few|common")[1] if hit[0] in both]
+        expect_equal(ranking(client, "few common"), (len(both), hits))
+        changes = dict(zip(random.sample(range(len(texts)), 1000), with_common_word(1000)))
+        client.pipeline([("HSET", number, "x", text) for number, text in changes.items()])
+        texts = [changes.get(number, text) for number, text in enumerate(texts)]
+
+
 @case()
 def return_has_the_key(env: Environment) -> None:
     client = start(env, "word")

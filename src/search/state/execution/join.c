@@ -1,15 +1,15 @@
-/* Intersects a list of documents with the postings of a term, one block at a time. The functions
- * are declared in plan.h. */
+/* Intersects a list of documents with the postings of a term, one block at a time. A batch spans
+ * many blocks if matches are rare, so that the cache misses for their details overlap. The
+ * functions are declared in plan.h. */
 #include "search/state/execution/plan.h"
 
 #include "base/amounts.h"
-#include "base/prefetch.h"
 #include "search/state/index/record.h"
 
-enum { BLOCK_WORK = 200, ID_WORK = 6, RECORD_WORK = 400, CACHE_LINE_IDS = 16 };
+enum { BLOCK_WORK = 200, ID_WORK = 6, RECORD_WORK = 400, BATCH_WORK = 64 * BLOCK_WORK };
 
-/* Blocks are scattered. Touching the start of a far one gets its page translated in time. */
-enum { FAR_BLOCKS = 4, FIRST_IDS = 3 * CACHE_LINE_IDS };
+/* A list with less than this part of a term's documents is joined with the term's bitmap. */
+enum { SPARSE_PARTS = LIMIT(8, 1) };
 
 static uint32_t count_in_record(struct search *search, const struct term *term, uint32_t id,
                                 const struct field_set *fields)
@@ -38,51 +38,77 @@ void term_join_begin(struct term_join *join, const struct term *term,
     join->term = term;
     join->fields = fields;
     join->ids = ids;
+    const bool is_sparse = ids->count < term->documents / SPARSE_PARTS;
+    join->bitmap = is_sparse ? postings_bitmap(&term->postings) : NULL;
     join->block = 0;
+    join->prefetched = 0;
     join->next = 0;
 }
 
-/* When a term is scored, the list has all its documents, and often few others. Returns false if
- * that is not so. */
-static bool find_all(struct term_join *join, const struct posting_block *block, size_t first)
+/* When a term is scored, the list has all its documents, and often few others. Sets their positions
+ * in the list, or returns false if that is not so. */
+static bool find_all(struct id_run wanted, uint32_t first, const struct posting_block *block)
 {
-    const uint32_t *ids = join->ids->at;
+    const uint32_t *ids = wanted.ids;
     const uint32_t *posted = block->ids;
     const uint32_t count = block->count;
-    if (ids[join->next - 1] != block->last) { /* That id bounds the loops. */
+    if (wanted.count < count || wanted.count > count + count / 4 ||
+        ids[wanted.count - 1] != block->last) { /* That id bounds the loops. */
         return false;
     }
-    size_t at = first;
-    for (uint32_t i = 0; i < count; i++, at++) {
+    if (wanted.count == count) {
+        for (uint32_t i = 0; i < count; i++) {
+            wanted.positions[i] = first + i;
+        }
+        return memcmp(ids, posted, count * sizeof *ids) == 0;
+    }
+    for (size_t i = 0, at = 0; i < count; i++, at++) {
         for (; ids[at] != posted[i]; at++) {
             if (ids[at] > posted[i]) {
                 return false;
             }
         }
-        join->positions[i] = (uint32_t)at;
-        join->places[i] = i;
+        wanted.positions[i] = first + (uint32_t)at;
     }
-    join->count = count;
     return true;
 }
 
-/* Intersects a block with the next ids, of which at least one is not beyond it. */
-static void join_block(const struct search *search, struct term_join *join,
-                       const struct posting_block *block)
+static size_t rank_in_bitmap(const struct search *search, const struct term_join *join,
+                             struct id_run wanted, const struct posting_block *block,
+                             uint32_t *places)
 {
-    const size_t first = join->next;
+    const uint32_t start = block == join->term->postings.blocks ? 0 : block[-1].last + 1;
+    return search->kernels->rank(wanted, join->bitmap->words, start, places);
+}
+
+/* Intersects a block with the next ids, of which the first is not beyond it. Returns the work. */
+static uint64_t join_block(const struct search *search, struct term_join *join,
+                           const struct posting_block *block)
+{
+    const uint32_t first = (uint32_t)join->next;
     join->next = ids_seek(join->ids, first, block->last + 1);
-    const struct id_run wanted = {join->ids->at + first, join->next - first, join->positions};
-    const struct id_run posted = {block->ids, block->count, join->places};
-    if (wanted.count >= posted.count && wanted.count <= posted.count + posted.count / 4 &&
-        find_all(join, block, first)) {
-        return;
+    uint32_t places[POSTING_BLOCK_COUNT_MAX];
+    const struct id_run wanted = {join->ids->at + first, join->next - first,
+                                  join->positions + join->count};
+    const struct id_run posted = {block->ids, block->count, places};
+    const uint32_t *details = posting_details(block);
+    const uint32_t **found = join->details + join->count;
+    size_t count = posted.count;
+    if (find_all(wanted, first, block)) {
+        for (size_t i = 0; i < count; i++) {
+            found[i] = details + i;
+        }
+    } else {
+        count = wanted.count >= posted.count ? search->kernels->intersect(posted, wanted)
+                : join->bitmap == NULL       ? search->kernels->intersect(wanted, posted)
+                                             : rank_in_bitmap(search, join, wanted, block, places);
+        for (size_t i = 0; i < count; i++) {
+            wanted.positions[i] += first;
+            found[i] = details + places[i];
+        }
     }
-    join->count = wanted.count < posted.count ? search->kernels->intersect(wanted, posted)
-                                              : search->kernels->intersect(posted, wanted);
-    for (size_t i = 0; i < join->count; i++) {
-        join->positions[i] += (uint32_t)first;
-    }
+    join->count += count;
+    return BLOCK_WORK + ID_WORK * least(wanted.count, 4 * posted.count);
 }
 
 static void keep_fields(struct search *search, struct term_join *join)
@@ -90,42 +116,33 @@ static void keep_fields(struct search *search, struct term_join *join)
     size_t count = 0;
     for (size_t i = 0; i < join->count; i++) {
         join->positions[count] = join->positions[i];
-        join->places[count] = join->places[i];
+        join->details[count] = join->details[i];
         count += posting_is_in(search, join->term, join->ids->at[join->positions[i]],
-                               join->details[join->places[i]], join->fields);
+                               *join->details[i], join->fields);
     }
     join->count = count;
-}
-
-static void prefetch_ids(const struct posting_block *block, size_t count)
-{
-    for (size_t i = 0; i < count; i += CACHE_LINE_IDS) {
-        PREFETCH(block->ids + i, 0, 2);
-    }
 }
 
 bool term_join_next(struct search *search, struct term_join *join)
 {
     const struct postings *postings = &join->term->postings;
-    const struct posting_block *blocks = postings_blocks(postings);
-    if (join->next == join->ids->count) {
-        return false;
+    const bool reads_most_blocks =
+        join->bitmap == NULL && join->ids->count >= postings->block_count;
+    uint64_t work = 0;
+    join->count = 0;
+    while (join->count < POSTING_BLOCK_COUNT_MAX && work < BATCH_WORK &&
+           join->next < join->ids->count) {
+        join->block = postings_seek(postings, join->block, join->ids->at[join->next]);
+        if (join->block == postings->block_count) {
+            break;
+        }
+        if (reads_most_blocks) {
+            postings_prefetch(postings, join->block, &join->prefetched);
+        }
+        work += join_block(search, join, &postings_blocks(postings)[join->block++]);
     }
-    join->block = postings_seek(postings, join->block, join->ids->at[join->next]);
-    if (join->block == postings->block_count) {
-        return false;
-    }
-    const struct posting_block *block = &blocks[join->block++];
-    if (join->block + FAR_BLOCKS <= postings->block_count &&
-        join->ids->count / 4 >= postings->block_count) {
-        prefetch_ids(&block[FAR_BLOCKS], FIRST_IDS);
-        prefetch_ids(&block[1], block[1].count);
-    }
-    const size_t first = join->next;
-    join_block(search, join, block);
-    join->details = posting_details(block);
     if (join->fields != NULL) {
         keep_fields(search, join);
     }
-    return search_spend(search, BLOCK_WORK + ID_WORK * least(join->next - first, 4 * block->count));
+    return work > 0 && search_spend(search, work);
 }

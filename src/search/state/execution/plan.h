@@ -110,18 +110,21 @@ bool plan_narrow(struct search *search, const struct plan *plan, struct id_list 
 
 /* ---- join.c ---- */
 
+enum { JOIN_BATCH_MAX = 2 * POSTING_BLOCK_COUNT_MAX };
+
 /* Walks through the documents of a sorted list that have a term in one of the fields. */
 struct term_join {
     const struct term *term;
     const struct field_set *fields;
     const struct id_list *ids;
-    uint32_t block; /* the next one */
-    size_t next;    /* in `ids` */
+    const struct id_bitmap *bitmap; /* of the term, if it is used instead of the blocks' ids */
+    uint32_t block;                 /* the next one */
+    uint32_t prefetched;            /* for postings_prefetch */
+    size_t next;                    /* in `ids` */
     /* The current batch, which may be empty: */
     size_t count;
-    uint32_t positions[POSTING_BLOCK_COUNT_MAX]; /* in `ids` */
-    uint32_t places[POSTING_BLOCK_COUNT_MAX];    /* in `details` */
-    const uint32_t *details;
+    uint32_t positions[JOIN_BATCH_MAX]; /* in `ids` */
+    const uint32_t *details[JOIN_BATCH_MAX];
 };
 
 void term_join_begin(struct term_join *join, const struct term *term,

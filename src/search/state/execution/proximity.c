@@ -12,7 +12,8 @@
 
 #include <stdlib.h>
 
-enum { VALUE_GAP = 100, RECORD_WORK = 400, COMPARISON_WORK = 10, LISTED_TERMS_MAX = 8, AHEAD = 4 };
+enum { VALUE_GAP = 100, RECORD_WORK = 400, COMPARISON_WORK = 10, LISTED_TERMS_MAX = 8 };
+enum { PREFETCHED = 32, PREFETCHED_CELLS = 256 };
 
 /* A child of the AND that has words. */
 struct part {
@@ -126,7 +127,7 @@ rule_out(struct search *search, const struct plan *word, size_t place, struct id
         term_join_begin(&join, word->terms[term], NULL, ids);
         while (term_join_next(search, &join)) {
             for (size_t i = 0; i < join.count; i++) {
-                const uint32_t positions = join.details[join.places[i]] & POSITIONS_ALL;
+                const uint32_t positions = *join.details[i] & POSITIONS_ALL;
                 starts[join.positions[i]] |= positions << FOUND_SHIFT;
             }
         }
@@ -188,6 +189,24 @@ static bool lacks_first_pair(struct window *window, const struct key_record *rec
     return true;
 }
 
+/* The cache misses within each of these loops overlap. */
+static void prefetch_records(const struct search_index *index, const uint32_t ids[], size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        PREFETCH(&index->records.slots[ids[i]]);
+    }
+    for (size_t i = 0; i < count; i++) {
+        PREFETCH(&record_at(index, ids[i])->cell_count);
+    }
+    for (size_t i = 0; i < count; i++) {
+        const struct key_record *record = record_at(index, ids[i]);
+        const size_t end = least(record->cell_count, PREFETCHED_CELLS);
+        for (size_t cell = 0; cell < end; cell += CACHE_LINE / sizeof *record->cells) {
+            PREFETCH(&record->cells[cell]);
+        }
+    }
+}
+
 bool narrow_by_proximity(struct search *search, const struct plan *plan, struct id_list *ids)
 {
     struct window window = {
@@ -207,10 +226,10 @@ bool narrow_by_proximity(struct search *search, const struct plan *plan, struct 
         }
         size_t count = 0;
         for (size_t i = 0; i < ids->count && search_spend(search, RECORD_WORK); i++) {
-            const struct key_record *record = record_at(search->index, ids->at[i]);
-            if (i + AHEAD < ids->count) {
-                PREFETCH(record_at(search->index, ids->at[i + AHEAD]));
+            if (i % PREFETCHED == 0) {
+                prefetch_records(search->index, ids->at + i, least(ids->count - i, PREFETCHED));
             }
+            const struct key_record *record = record_at(search->index, ids->at[i]);
             ids->at[count] = ids->at[i];
             count += !lacks_first_pair(&window, record) && matches_record(&window, record);
         }

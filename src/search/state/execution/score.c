@@ -5,14 +5,15 @@
 #include "base/amounts.h"
 #include "base/memory.h"
 #include "base/portable_math.h"
-#include "base/prefetch.h"
 #include "search/state/index/record.h"
 #include "search/state/merge/part.h"
 
 #include <math.h>
 #include <stdlib.h>
 
-enum { SCORE_WORK = 6, RECORD_WORK = 100, LOGARITHM_WORK = 1000, LENGTHS_AHEAD = 48 };
+enum { SCORE_WORK = 6, RECORD_WORK = 100, LOGARITHM_WORK = 1000 };
+
+static constexpr double SATURATION_MAX = 2.2; /* k1 + 1 of BM25STD */
 
 static bool is_standard(enum scorer scorer)
 {
@@ -60,7 +61,8 @@ static double average_length(const struct search *search)
 static inline double saturate(enum scorer scorer, double frequency, double length, double average)
 {
     if (is_standard(scorer)) {
-        return frequency * 2.2 / (frequency + 1.2 * 0.25 + 1.2 * 0.75 / average * length);
+        return frequency * SATURATION_MAX /
+               (frequency + 1.2 * 0.25 + 1.2 * 0.75 / average * length);
     }
     if (scorer == SCORER_BM25) { /* Redis has the constant in single precision. */
         return frequency / (frequency + (double)1.2F * (0.5 + 0.5 * average));
@@ -68,30 +70,40 @@ static inline double saturate(enum scorer scorer, double frequency, double lengt
     return frequency;
 }
 
-/* It is inlined for each kind of scorer, so that the loop has no other branches. */
-__attribute__((always_inline)) static inline void score_batch(struct search *search,
-                                                              const struct term_join *join,
-                                                              enum scorer scorer, bool rounds,
-                                                              double weight, double *scores)
+/* It is inlined for each case, so that the loops have no other branches. In the first loop, the
+ * cache misses overlap. The second one uses vector instructions if the positions are a run. */
+__attribute__((always_inline)) static inline void
+score_batch(struct search *search, const struct term_join *join, enum scorer scorer, bool rounds,
+            bool is_run, double weight, double *scores)
 {
-    const uint32_t *lengths = search->index->lengths;
+    const uint32_t *all_lengths = search->index->lengths;
     const uint32_t *ids = join->ids->at;
-    const uint32_t *details = join->details;
     const size_t count = join->count;
-    const size_t last = join->ids->count - 1;
+    const size_t first = is_run ? join->positions[0] : 0;
     const double average = average_length(search);
+    int32_t frequencies[JOIN_BATCH_MAX];
+    uint32_t lengths[JOIN_BATCH_MAX];
     for (size_t i = 0; i < count; i++) {
-        const uint32_t position = join->positions[i];
-        PREFETCH(&lengths[ids[least(position + LENGTHS_AHEAD, last)]]);
-        uint32_t frequency = detail_frequency(details[join->places[i]]);
+        const uint32_t id = ids[is_run ? first + i : join->positions[i]];
+        uint32_t frequency = detail_frequency(*join->details[i]);
         if (__builtin_expect(frequency == DETAIL_FREQUENCY_MAX, 0)) {
-            frequency = posting_high_frequency(search, join->term, ids[position]);
+            frequency = posting_high_frequency(search, join->term, id);
         }
-        double score = weight * saturate(scorer, frequency, lengths[ids[position]], average);
-        score = rounds ? round_for_sum(score) : score;
-        scores[position] =
-            scorer == SCORER_DISMAX ? fmax(scores[position], score) : scores[position] + score;
+        frequencies[i] = (int32_t)frequency;
+        lengths[i] = all_lengths[id];
     }
+    for (size_t i = 0; i < count; i++) {
+        double *sum = &scores[is_run ? first + i : join->positions[i]];
+        double score = weight * saturate(scorer, frequencies[i], lengths[i], average);
+        score = rounds ? round_for_sum(score) : score;
+        *sum = scorer == SCORER_DISMAX ? fmax(*sum, score) : *sum + score;
+    }
+}
+
+static bool has_run(const struct term_join *join)
+{
+    return join->count > 0 &&
+           join->positions[join->count - 1] - join->positions[0] == join->count - 1;
 }
 
 /* Its large frame must stay out of the recursion. */
@@ -105,10 +117,12 @@ __attribute__((noinline)) static void score_term(struct search *search, const st
     term_join_begin(&join, term, plan->fields, ids);
     weight *= rarity_of(search, term);
     while (term_join_next(search, &join) && search_spend(search, SCORE_WORK * join.count)) {
-        if (is_standard(scorer) && !rounds) {
-            score_batch(search, &join, SCORER_BM25STD, false, weight, scores);
+        if (!is_standard(scorer) || rounds) {
+            score_batch(search, &join, scorer, rounds, false, weight, scores);
+        } else if (has_run(&join)) {
+            score_batch(search, &join, SCORER_BM25STD, false, true, weight, scores);
         } else {
-            score_batch(search, &join, scorer, rounds, weight, scores);
+            score_batch(search, &join, SCORER_BM25STD, false, false, weight, scores);
         }
     }
     (void)search_spend(search, LOGARITHM_WORK);
@@ -247,20 +261,6 @@ static void score_without_terms(struct search *search, bool is_wildcard)
     }
 }
 
-/* A few matches are far apart in the columns. Many matches of one word tie, so that the sort needs
- * their keys. */
-static void prefetch_columns(const struct search *search, bool is_one_word)
-{
-    enum { FEW_MAX = 4096 };
-    const struct id_list *matches = &search->matches;
-    for (size_t i = 0; i < matches->count && matches->count <= FEW_MAX; i++) {
-        PREFETCH(&search->index->lengths[matches->at[i]]);
-        if (is_one_word) {
-            PREFETCH(&search->index->key_heads[matches->at[i]]);
-        }
-    }
-}
-
 static bool scores_terms(const struct search *search, const struct plan *plan)
 {
     return plan->has_words || (plan->has_terms && search->query->ranks_filters);
@@ -289,7 +289,7 @@ bool score_matches(struct search *search, const struct plan *plan)
         scorer != SCORER_HAMMING) {
         return true;
     }
-    prefetch_columns(search, plan->term_count > 0);
+    const bool is_plain = scorer == SCORER_BM25STD && !has_own_scores && search->schema->score == 1;
     if (ids_sort(search, &search->matches)) {
         search->scores = new_scores(search, search->matches.count);
     }
@@ -300,6 +300,5 @@ bool score_matches(struct search *search, const struct plan *plan)
     if (!has_terms) {
         score_without_terms(search, is_wildcard);
     }
-    const bool is_plain = scorer == SCORER_BM25STD && !has_own_scores && search->schema->score == 1;
     return is_plain ? search_is_running(search) : finish_all(search);
 }

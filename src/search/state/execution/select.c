@@ -2,7 +2,6 @@
 #include "search/state/execution/plan.h"
 
 #include "base/amounts.h"
-#include "base/prefetch.h"
 #include "search/state/index/record.h"
 #include "types/sorted_set/geo/area.h"
 
@@ -32,6 +31,7 @@ static bool append_postings(struct search *search, const struct term *term,
     }
     ids->is_unsorted = ids->count > 0;
     uint32_t *out = ids->at + ids->count;
+    uint32_t prefetched = 0;
     const struct posting_block *blocks = postings_blocks(&term->postings);
     for (const struct posting_block *block = blocks; block < blocks + term->postings.block_count;
          block++) {
@@ -39,9 +39,7 @@ static bool append_postings(struct search *search, const struct term *term,
                           CLAUSE_WORK + (fields != NULL ? ENTRY_WORK : 1U) * block->count)) {
             return false;
         }
-        if (block + 1 < blocks + term->postings.block_count) {
-            PREFETCH(block[1].ids);
-        }
+        postings_prefetch(&term->postings, (uint32_t)(block - blocks), &prefetched);
         if (fields == NULL) {
             memcpy(out, block->ids, block->count * sizeof *out);
             out += block->count;
@@ -66,6 +64,25 @@ static bool append_terms(struct search *search, const struct plan *plan, struct 
     return true;
 }
 
+/* `found` must have room for the matches, and one more. */
+static void append_in_bitmap(struct search *search, const struct id_bitmap *bitmap,
+                             const struct id_list *ids, struct id_list *found)
+{
+    const uint32_t *end = ids->at + ids->count;
+    uint32_t *out = found->at + found->count;
+    for (const uint32_t *id = ids->at; id < end;) {
+        const size_t count = least((size_t)(end - id), SPENDING_INTERVAL);
+        if (!search_spend(search, ENTRY_WORK * count)) {
+            return;
+        }
+        for (const uint32_t *last = id + count; id < last; id++) {
+            *out = *id;
+            out += id_bitmap_has(bitmap, *id);
+        }
+    }
+    found->count = (size_t)(out - found->at);
+}
+
 /* Adds to `found` each document in `ids` that contains any of the plan's terms. */
 __attribute__((noinline)) /* Its large frame must stay out of the recursion. */
 static bool
@@ -76,10 +93,15 @@ join_terms(struct search *search, const struct plan *plan, const struct id_list 
         struct term_join join;
         term_join_begin(&join, plan->terms[i], plan->fields, ids);
         if (!limit_duplicates(search, found) ||
-            !ids_reserve(search, found, least(ids->count, join.term->documents))) {
+            !ids_reserve(search, found, least(ids->count, join.term->documents) + 1)) {
             return false;
         }
         found->is_unsorted = found->count > 0;
+        const struct id_bitmap *bitmap = postings_bitmap(&join.term->postings);
+        if (bitmap != NULL && plan->fields == NULL) {
+            append_in_bitmap(search, bitmap, ids, found);
+            continue;
+        }
         while (term_join_next(search, &join)) {
             for (size_t at = 0; at < join.count; at++) {
                 found->at[found->count++] = ids->at[join.positions[at]];

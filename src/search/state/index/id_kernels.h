@@ -1,4 +1,4 @@
-/* The inner loop of text search, for each instruction set. All sets give the same results. */
+/* The inner loops of text search, for each instruction set. All sets give the same results. */
 #ifndef SEARCH_STATE_INDEX_ID_KERNELS_H
 #define SEARCH_STATE_INDEX_ID_KERNELS_H
 
@@ -19,6 +19,9 @@ struct id_kernels {
     /* Sets the positions of the common ids in both runs, and returns their number. `few` must not
      * be the longer run, and both need room for few.count positions. */
     size_t (*intersect)(struct id_run few, struct id_run many);
+    /* The same for `few` and the ids from `start` on in a bitmap, whose positions go into `ranks`.
+     * The bitmap must cover `few`, which has no id below `start`. */
+    size_t (*rank)(struct id_run few, const uint64_t *bitmap, uint32_t start, uint32_t *ranks);
 };
 
 /* Lists the sets that this CPU supports, from scalar to fastest, and returns their number. */

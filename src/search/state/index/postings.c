@@ -2,6 +2,8 @@
 #include "search/state/index/postings.h"
 
 #include "base/amounts.h"
+#include "base/pause.h"
+#include "base/prefetch.h"
 #include "search/state/index/id_kernels.h"
 #include "search/state/index/sorted_list.h"
 
@@ -22,6 +24,82 @@ uint32_t postings_seek(const struct postings *postings, uint32_t from, uint32_t 
         from += blocks[from + count / 2].last < id ? count / 2 : 0;
     }
     return from + 1;
+}
+
+/* Blocks are scattered, so each one misses the TLB. Even a prefetch waits for that, but the misses
+ * of consecutive prefetches overlap. */
+void postings_prefetch(const struct postings *postings, uint32_t block, uint32_t *end)
+{
+    enum { BURST = 16, LINE_IDS = CACHE_LINE / sizeof(uint32_t) };
+    const struct posting_block *blocks = postings_blocks(postings);
+    if (block + 1 >= *end) {
+        *end = (uint32_t)least(block + BURST, postings->block_count);
+        for (uint32_t i = block; i < *end; i++) {
+            PREFETCH(blocks[i].ids);
+            PREFETCH(posting_details(&blocks[i]));
+        }
+    }
+    for (size_t i = LINE_IDS; block + 1 < *end && i < blocks[block + 1].count; i += LINE_IDS) {
+        PREFETCH(blocks[block + 1].ids + i);
+    }
+}
+
+/* ---- the bitmap ---- */
+
+enum {
+    BITMAP_BLOCKS_MIN = LIMIT(8, 2),
+    /* A term gets a bitmap if each block stands for at most this many ids, and keeps it up to twice
+     * as many. A new bitmap then takes at most a quarter of the memory of full blocks. */
+    IDS_PER_BLOCK = 16 * POSTING_BLOCK_COUNT_MAX,
+};
+
+static size_t bitmap_size(uint32_t end)
+{
+    return end == 0 ? 0 : sizeof(struct id_bitmap) + end / 8;
+}
+
+/* An end of 0 frees it. */
+static void resize_bitmap(struct postings *postings, uint32_t end, uint64_t *memory)
+{
+    const uint32_t before = postings->bitmap == NULL ? 0 : postings->bitmap->end;
+    postings->bitmap =
+        counted_resize(postings->bitmap, bitmap_size(before), bitmap_size(end), memory);
+    if (end > 0) {
+        memset(postings->bitmap->words + before / 64, 0, (end - before) / 8);
+        postings->bitmap->end = end;
+    }
+}
+
+static void fill_bitmap(struct postings *postings)
+{
+    for (uint32_t i = 0; i < postings->block_count; i++) {
+        const struct posting_block *block = &postings->blocks[i];
+        for (size_t at = 0; at < block->count; at++) {
+            id_bitmap_add(postings->bitmap, block->ids[at]);
+        }
+        pause_point(block->count);
+    }
+}
+
+/* Creates, grows or frees the bitmap after the postings have changed. */
+static void review_bitmap(struct postings *postings, uint64_t *memory)
+{
+    if (postings->block_capacity == 0) {
+        return;
+    }
+    const uint32_t last = postings->blocks[postings->block_count - 1].last;
+    const uint32_t end = (last + last / 8 + 64) / 64 * 64;
+    const uint64_t ids_max = (uint64_t)postings->block_count * IDS_PER_BLOCK;
+    if (postings->bitmap == NULL) {
+        if (postings->block_count >= BITMAP_BLOCKS_MIN && end <= ids_max) {
+            resize_bitmap(postings, end, memory);
+            fill_bitmap(postings);
+        }
+    } else if (larger(last, postings->bitmap->end) > 2 * ids_max) {
+        resize_bitmap(postings, 0, memory);
+    } else if (last >= postings->bitmap->end) {
+        resize_bitmap(postings, end, memory);
+    }
 }
 
 /* ---- blocks ---- */
@@ -58,6 +136,7 @@ static struct posting_block *insert_block(struct postings *postings, uint32_t in
                            postings->block_capacity * sizeof block, count * sizeof block, memory);
         if (postings->block_capacity == 0) {
             blocks[0] = postings->only;
+            postings->bitmap = NULL;
         }
         postings->blocks = blocks;
         postings->block_capacity = count;
@@ -74,6 +153,7 @@ static void remove_block(struct postings *postings, uint32_t index, uint64_t *me
     (void)counted_resize(at->ids, (size_t)at->capacity * POSTING_SIZE, 0, memory);
     memmove(at, at + 1, (--postings->block_count - index) * sizeof *at);
     if (postings->block_count == 0 && postings->block_capacity > 0) {
+        resize_bitmap(postings, 0, memory);
         (void)counted_resize(postings->blocks, postings->block_capacity * sizeof *at, 0, memory);
     }
     if (postings->block_count == 0) {
@@ -145,6 +225,10 @@ void postings_add(struct postings *postings, uint32_t id, uint32_t detail, uint6
     block->ids[at] = id;
     details[at] = detail;
     block->count++;
+    review_bitmap(postings, memory);
+    if (postings_bitmap(postings) != NULL) {
+        id_bitmap_add(postings->bitmap, id);
+    }
 }
 
 bool postings_remove(struct postings *postings, uint32_t id, uint64_t *memory)
@@ -158,8 +242,12 @@ bool postings_remove(struct postings *postings, uint32_t id, uint64_t *memory)
     if (block->ids[at] != id) {
         return false;
     }
+    if (postings_bitmap(postings) != NULL) {
+        postings->bitmap->words[id / 64] &= ~(UINT64_C(1) << id % 64);
+    }
     if (--block->count == 0) {
         remove_block(postings, index, memory);
+        review_bitmap(postings, memory);
         return true;
     }
     uint32_t *details = posting_details(block);
@@ -170,6 +258,7 @@ bool postings_remove(struct postings *postings, uint32_t id, uint64_t *memory)
         resize(block - 1, capacity_for((size_t)block[-1].count + block->count), memory);
         move_tail(block, 0, block - 1);
         remove_block(postings, index, memory);
+        review_bitmap(postings, memory);
     } else if (2 * block->count + 4 < block->capacity) {
         resize(block, capacity_for(block->count), memory);
     }
