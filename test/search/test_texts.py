@@ -93,6 +93,18 @@ def ranking(client: resp.Connection, query: str, offset: int = 0,
 
 
 @case()
+def a_page_of_a_union_equals_that_part_of_its_whole_ranking(env: Environment) -> None:
+    client = start(env, *with_common_word(3000))
+    for query in ("common|few", "rare|common", "rare|comm*|(few other)", "few|@x:common|rare",
+                  "few|common=>{$weight: 12}", "few|common=>{$weight: 100}",
+                  "few=>{$weight: 0}|common", "(rare|common)=>{$weight: 0}"):
+        total, hits = ranking(client, query)
+        for offset, count in (0, 1), (0, 10), (10, 10), (0, 100):
+            expect_equal(ranking(client, query, offset, count),
+                         (total, hits[offset:offset + count]), f"{query} from {offset}")
+
+
+@case()
 def an_intersection_with_a_common_word_follows_updates(env: Environment) -> None:
     texts = with_common_word(6000)
     client = start(env, *texts)

@@ -13,6 +13,9 @@
 
 enum { SCORE_WORK = 6, RECORD_WORK = 100, LOGARITHM_WORK = 1000 };
 
+/* Trying to score only some matches may be in vain, so they are at most this part of all. */
+enum { CANDIDATE_PARTS = LIMIT(3, 1) };
+
 static constexpr double SATURATION_MAX = 2.2; /* k1 + 1 of BM25STD */
 
 static bool is_standard(enum scorer scorer)
@@ -261,6 +264,78 @@ static void score_without_terms(struct search *search, bool is_wildcard)
     }
 }
 
+/* ---- skipping the matches that cannot be among the best ---- */
+
+/* Returns more than a word or tag of an OR adds to any document's BM25STD score. */
+static double score_bound(struct search *search, const struct plan *plan, const struct plan *word)
+{
+    double rarities = 0;
+    for (size_t i = 0; i < word->term_count && search_spend(search, LOGARITHM_WORK); i++) {
+        rarities += fmax(rarity_of(search, word->terms[i]), 0);
+    }
+    const double bound = plan->clause->weight * word->clause->weight * rarities * SATURATION_MAX;
+    return bound * 1.001 + 1e-6; /* The margin covers all rounding. */
+}
+
+/* Makes `others` an OR of all children but the one with the most matches, which it returns. Returns
+ * NULL if the search has failed. */
+static const struct plan *split_off_commonest(struct search *search, const struct plan *plan,
+                                              struct plan *others)
+{
+    *others = (struct plan){.clause = plan->clause,
+                            .children = search_allocate(search, plan->child_count, sizeof(void *))};
+    if (others->children == NULL) {
+        return NULL;
+    }
+    struct plan *commonest = plan->children[0];
+    for (size_t i = 1; i < plan->child_count; i++) {
+        struct plan *other = plan->children[i];
+        if (other->estimate > commonest->estimate) {
+            other = commonest;
+            commonest = plan->children[i];
+        }
+        others->children[others->child_count++] = other;
+        others->estimate += other->estimate;
+    }
+    return commonest;
+}
+
+/* Most matches of an OR often have only its commonest word, which scores little. If enough of the
+ * other matches score more than that word can, they become the hits, and this returns true. */
+static bool score_only_best(struct search *search, const struct plan *plan)
+{
+    struct plan others;
+    const struct plan *word = search->best_count > 0 && plan->clause->kind == CLAUSE_OR
+                                  ? split_off_commonest(search, plan, &others)
+                                  : NULL;
+    if (word == NULL || word->term_count == 0 || others.estimate < search->best_count ||
+        others.estimate > search->matches.count / CANDIDATE_PARTS) {
+        return false;
+    }
+    struct id_list ids = {0};
+    double *scores = select_owned(search, &others, &ids) ? new_scores(search, ids.count) : NULL;
+    uint64_t better = 0;
+    if (scores != NULL && add_scores(search, plan, (struct scoring){&ids, scores, 1, true})) {
+        const double bound = score_bound(search, plan, word);
+        for (size_t i = 0; i < ids.count && spend_each(search, i, 1); i++) {
+            better += scores[i] > bound;
+        }
+    }
+    if (better < search->best_count) {
+        free(scores);
+        search_release(search, scores == NULL ? 0 : ids.count * sizeof(double));
+        ids_done(search, &ids);
+        return false;
+    }
+    ids_done(search, &search->matches);
+    search->matches = ids;
+    search->scores = scores;
+    search->hit_count = ids.count;
+    return true;
+}
+
+/* ---- all matches ---- */
+
 static bool scores_terms(const struct search *search, const struct plan *plan)
 {
     return plan->has_words || (plan->has_terms && search->query->ranks_filters);
@@ -290,6 +365,9 @@ bool score_matches(struct search *search, const struct plan *plan)
         return true;
     }
     const bool is_plain = scorer == SCORER_BM25STD && !has_own_scores && search->schema->score == 1;
+    if (is_plain && has_terms && score_only_best(search, plan)) {
+        return search_is_running(search);
+    }
     if (ids_sort(search, &search->matches)) {
         search->scores = new_scores(search, search->matches.count);
     }

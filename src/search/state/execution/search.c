@@ -244,7 +244,7 @@ bool search_match(struct search *search, const struct query *query, bool needs_s
     if (is_done && needs_scores) {
         work_before = search->store->work.spent;
         is_done = score_matches(search, plan);
-        profile_note_stage(search, STAGE_SCORE, work_before, search->matches.count);
+        profile_note_stage(search, STAGE_SCORE, work_before, search->total);
     }
     return is_done && search_is_running(search);
 }

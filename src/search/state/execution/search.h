@@ -43,7 +43,9 @@ struct search {
     struct analyzer *analyzer;
     struct source source; /* see search_open_hit */
     uint64_t total;       /* matching documents */
-    size_t hit_count;     /* the same, or fewer after search_sort */
+    size_t hit_count;     /* the same, or fewer with `best_count` or after search_sort */
+    /* Set it before search_match if only this many hits with the highest scores are needed. */
+    uint64_t best_count;
     /* With shards, one of these is set: search/state/merge/steps.h. A merge has no index. */
     struct part_output *part;
     struct merge *merge;

@@ -468,6 +468,7 @@ static bool find_hits(struct results *results)
     const bool needs_scores =
         request->count > 0 && (request->query.shows_scores || results->order.by == BY_SCORE);
     const bool sends_all = search->part != NULL && results->query->nearest != NULL;
+    search->best_count = results->order.by == BY_SCORE && results->query->nearest == NULL ? end : 0;
     if (!search_match(search, results->query, needs_scores) ||
         (request->count > 0 &&
          !search_sort(search, &results->order, sends_all ? UINT64_MAX : end))) {
