@@ -16,7 +16,7 @@ enum { SCORE_WORK = 6, RECORD_WORK = 100, LOGARITHM_WORK = 1000 };
 /* Trying to score only some matches may be in vain, so they are at most this part of all. */
 enum { CANDIDATE_PARTS = LIMIT(3, 1) };
 
-static constexpr double SATURATION_MAX = 2.2; /* k1 + 1 of BM25STD */
+static const double SATURATION_MAX = 2.2; /* k1 + 1 of BM25STD */
 
 static bool is_standard(enum scorer scorer)
 {

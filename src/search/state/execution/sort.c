@@ -240,8 +240,8 @@ static void rank_all(struct ranking *ranking)
 {
     struct search *search = ranking->search;
     const bool is_by_score = ranking->order->by == BY_SCORE && search->scores != NULL;
+    uint32_t positions[BATCH] = {0};
     for (size_t next = 0; next < search->matches.count;) {
-        uint32_t positions[BATCH];
         const size_t first = next;
         const size_t count = is_by_score ? take_by_score(ranking, &next, positions)
                                          : take_all(ranking, &next, positions);
