@@ -6,7 +6,6 @@
 #include "base/hash_table.h"
 
 #include "base/assert.h"
-#include "base/hash_table_prefetch.h"
 #include "base/memory.h"
 #include "base/prefetch.h"
 

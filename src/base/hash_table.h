@@ -42,4 +42,10 @@ void hash_table_promote(struct hash_table *table, struct hash_node *node);
 struct hash_node *hash_table_find(const struct hash_table *table, uint64_t hash);
 struct hash_node *hash_node_next(const struct hash_node *node);
 
+enum { HASH_PREFETCH_MAX = 32 };
+
+/* Loads what finding and then inserting up to HASH_PREFETCH_MAX hashes will read: their buckets,
+ * those that the insertions split, and the entries of both. The cache misses overlap. */
+void hash_table_prefetch(const struct hash_table *table, const uint64_t hashes[], size_t count);
+
 #endif

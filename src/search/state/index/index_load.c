@@ -3,7 +3,6 @@
 #include "search/state/index/saved_index.h"
 
 #include "base/hash.h"
-#include "base/hash_table_prefetch.h"
 #include "base/memory.h"
 #include "base/mutation.h"
 #include "search/state/index/engine.h"
