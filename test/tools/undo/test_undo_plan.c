@@ -203,7 +203,8 @@ static void note_request(struct model *model, const struct command *command)
         key->is_trimmed = key->is_trimmed || !command_is_call(command->operation) ||
                           strstr(name, "trim") != NULL || strstr(name, "range") != NULL ||
                           strstr(name, "store") != NULL ||
-                          is_one_of(name, "bitop delex delifeq kv.swap");
+                          is_one_of(name, "bitop delex delifeq kv.swap") ||
+                          is_one_of(name, "json.clear json.del json.forget");
         if (!is_removal && command->operation != OPERATION_DELETE) {
             forget_key(&model->removed, key->hash);
         } else if (!is_removal && (command->options & OPTION_RETURN) == 0) {
