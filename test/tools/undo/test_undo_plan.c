@@ -224,8 +224,13 @@ static void note_request(struct model *model, const struct command *command)
     }
 }
 
-static bool replaces_keys(const struct command *command)
+/* Without the mistake, RENAMENX or MOVE may have found its target, and kept its source. */
+static bool replaces_key(const struct command *command, struct key_name key)
 {
+    if (command->operation == OPERATION_RENAME && (command->options & OPTION_ABSENT) != 0 &&
+        key.database == command->database && slice_equal(key.name, command->key)) {
+        return false;
+    }
     const char *name = command_name(command);
     return strstr(name, "store") != NULL || strstr(name, "georadius") != NULL ||
            is_one_of(name, "put delete rename copy clear swapdb bitop set sort kv.load");
@@ -241,7 +246,7 @@ static void note_changes(struct model *model, const struct command *command, con
     read_facts(model, map, &model->after);
     for (struct key_name name; changed_keys_next(&changed, &name);) {
         struct model_key *key = key_of(model, name.database, name.name);
-        const bool is_replaced = replaces_keys(command);
+        const bool is_replaced = replaces_key(command, name);
         key->is_affected = key->is_affected || is_mistake;
         if (is_mistake) {
             continue;
