@@ -210,10 +210,13 @@ def entries_are_shown_with_all_that_they_say(env):
     with socket.create_connection(("127.0.0.1", server.port + CLIENT_OFFSET), 10) as redis:
         redis.sendall(b"MULTI\r\nSET a 1\r\nRENAME a b\r\nEXEC\r\n")
         wait_until(lambda: redis.recv(1000).endswith(b"+OK\r\n+OK\r\n"), 10, "the replies")
+        redis.sendall(b"MOVE b 2\r\n")
+        expect_equal(redis.recv(1000), b":1\r\n", "the reply to MOVE")
     cluster.stop()
     text = env.run("inspect", "--entries", server.data).stdout.decode()
     for sentence in ("put k v for 100000 ms if at revision 0", "add n -5", "append k more",
-                     "expire k never", "batch: put a 1; rename a to b"):
+                     "expire k never", "batch: put a 1; rename a to b",
+                     "rename b to b in database 2 if absent"):
         expect(sentence in text, "the text has %r:" % sentence, text)
     found, _ = inspect(env, server.data, "--entries")
     commands = {entry["command"]: entry for entry in found["entries"]}

@@ -269,6 +269,9 @@ void command_describe_arguments(const struct command *command, struct buf *out)
         buf_print(out, " to");
         append_word(out, end, KEY_SHOWN_MAX);
     }
+    if (command_target_database(command) != command->database) {
+        buf_print(out, " in database %u", command_target_database(command));
+    }
     if (command->prefix.size > 0) {
         buf_print(out, " prefix");
         append_word(out, command->prefix, KEY_SHOWN_MAX);
