@@ -9,6 +9,7 @@ import os
 import random
 import select
 import socket
+import ssl
 import subprocess
 import sys
 import time
@@ -22,6 +23,7 @@ CONNECTIONS = 50
 RANDOM = "__rand_int__"  # redis-benchmark replaces this by twelve random digits.
 TICK_S = 0.001
 TIMEOUT_S = 300
+TLS_RECORD_SIZE = 16384
 
 
 def run(words: list[Any], **options: Any) -> str:
@@ -47,12 +49,37 @@ class Command:
 
     def throughput(self, address: str, authority: str = "") -> float:
         """Returns operations per second. With the file of a CA, the client uses TLS."""
+        if authority and len(self.batch(self.pipeline)) > TLS_RECORD_SIZE:
+            return self.throughput_without_delay(address, authority)
         host, port = address.split(":")
         tls = ["--tls", "--cacert", authority] if authority else []
         report = run(["redis-benchmark", "-h", host, "-p", port, "-c", CONNECTIONS, "--csv",
                       "-n", self.count, "-P", self.pipeline, "-r", self.keys, *tls, *self.options,
                       *self.words])
         return float(list(csv.DictReader(report.splitlines()))[-1]["rps"])
+
+    def throughput_without_delay(self, address: str, authority: str) -> float:
+        """
+        redis-benchmark does not set TCP_NODELAY. If it needs several TLS records for a request, the
+        later ones wait 40 ms for the server's delayed ACK.
+        """
+        context = ssl.create_default_context(cafile=authority)
+        total = self.count // self.pipeline
+        with contextlib.ExitStack() as stack:
+            connections = [stack.enter_context(resp.Connection(address, tls=context))
+                           for _ in range(CONNECTIONS)]
+            clients = [PacedClient(one.socket, self.pipeline * self.reply_lines)
+                       for one in connections]
+            start, sent, idle = time.monotonic(), 0, clients
+            while True:
+                for client in idle[:total - sent]:
+                    client.send(self.batch(self.pipeline), 0)
+                    sent += 1
+                if not (busy := [client for client in clients if client.due]):
+                    return total * self.pipeline / (time.monotonic() - start)
+                if not (ready := select.select(busy, [], [], TIMEOUT_S)[0]):
+                    sys.exit(f"{address} does not reply")
+                idle = [client for client in ready if client.receive()]
 
     def latencies(self, address: str, rate: float, seconds: float) -> list[float]:
         """
