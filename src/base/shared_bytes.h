@@ -9,8 +9,8 @@
 #include <stdlib.h>
 
 struct shared_bytes {
-    size_t references;
-    uint8_t data[];
+    uint32_t references;
+    alignas(uint64_t) uint8_t data[];
 };
 
 /* A range of the bytes of `owner`. The slice does not hold a reference. */

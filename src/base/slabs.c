@@ -26,7 +26,6 @@ enum {
     FINE_CLASS_MAX = FINE_SIZE_MAX / STEP,
     DOUBLING_BITS = 5, /* There are 32 coarse classes for each doubling of the size. */
     DOUBLING_CLASSES = 1 << DOUBLING_BITS,
-    BLOCK_SIZE_MAX = 32 * 1024,
     /* With its headers, a slab stays just below a multiple of the page size. */
     SLOTS_SIZE = LIMIT(32 * 1024, 2 * 1024) - 2 * HEADERS_SIZE,
     SLOT_COUNT_MIN = 4,
@@ -89,7 +88,7 @@ static bool has_surplus(const struct slab_class *size_class, uint64_t count)
 
 void slabs_init(struct slabs *slabs)
 {
-    CHECK(class_number(BLOCK_SIZE_MAX) == SLAB_CLASSES - 1);
+    CHECK(class_number(SLAB_BLOCK_SIZE_MAX) == SLAB_CLASSES - 1);
     *slabs = (struct slabs){0};
     list_init(&slabs->emptying);
     for (size_t number = 0; number < SLAB_CLASSES; number++) {
@@ -234,7 +233,7 @@ static __attribute__((noinline)) void *take_other_slot(struct slab_class *size_c
 
 void *slabs_allocate(struct slabs *slabs, size_t size)
 {
-    if (size > BLOCK_SIZE_MAX) {
+    if (size > SLAB_BLOCK_SIZE_MAX) {
         return memory_grow(NULL, size);
     }
     if (slabs == NULL) {
@@ -250,7 +249,7 @@ void *slabs_allocate(struct slabs *slabs, size_t size)
 
 void slabs_free(void *block, size_t size)
 {
-    if (size > BLOCK_SIZE_MAX) {
+    if (size > SLAB_BLOCK_SIZE_MAX) {
         free(block);
         return;
     }
@@ -282,10 +281,10 @@ void slabs_free(void *block, size_t size)
 
 void *slabs_resize(struct slabs *slabs, void *block, size_t size, size_t new_size)
 {
-    if (size > BLOCK_SIZE_MAX && new_size > BLOCK_SIZE_MAX) {
+    if (size > SLAB_BLOCK_SIZE_MAX && new_size > SLAB_BLOCK_SIZE_MAX) {
         return memory_resize(block, size, new_size);
     }
-    if (larger(size, new_size) <= BLOCK_SIZE_MAX && slot_of(block)->slab != NULL &&
+    if (larger(size, new_size) <= SLAB_BLOCK_SIZE_MAX && slot_of(block)->slab != NULL &&
         class_number(size) == class_number(new_size)) {
         ASAN_UNPOISON_MEMORY_REGION(block, new_size);
         return block;
@@ -328,7 +327,7 @@ static void choose_whether_to_empty(struct slab *slab)
 
 void *slabs_move(void *block, size_t size)
 {
-    struct slab *slab = size > BLOCK_SIZE_MAX ? NULL : slot_of(block)->slab;
+    struct slab *slab = size > SLAB_BLOCK_SIZE_MAX ? NULL : slot_of(block)->slab;
     if (slab == NULL) {
         return block;
     }

@@ -21,7 +21,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { SLAB_CLASSES = 261 };
+enum {
+    SLAB_CLASSES = 261,
+    SLAB_BLOCK_SIZE_MAX = 32 * 1024, /* A larger block is plain memory from malloc. */
+};
 
 struct slab;
 

@@ -235,9 +235,18 @@ void send_buffer_pass(struct send_buffer *buffer, size_t position)
 
 void send_buffer_share(struct send_buffer *buffer, struct shared_slice shared)
 {
-    if (is_delayed(buffer) || buffer->is_holding) {
-        buf_append_slice(send_buffer_begin(buffer), shared.bytes);
-        send_buffer_end(buffer);
+    if (buffer->is_holding) {
+        buf_append_slice(&buffer->held, shared.bytes);
+    } else {
+        send_buffer_share_ahead(buffer, shared);
+    }
+}
+
+void send_buffer_share_ahead(struct send_buffer *buffer, struct shared_slice shared)
+{
+    if (is_delayed(buffer)) {
+        buf_append_slice(&buffer->delayed, shared.bytes);
+        send_buffer_end_ahead(buffer);
         return;
     }
     const struct send_buffer_insert insert = {.shared = shared, .at = buffer->ready.size};

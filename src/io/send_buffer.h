@@ -86,9 +86,10 @@ size_t send_buffer_hold(struct send_buffer *buffer, size_t at);
 /* Releases the held bytes before `position` for sending. SIZE_MAX releases all and stops
  * holding. */
 void send_buffer_pass(struct send_buffer *buffer, size_t position);
-/* As send_buffer_begin and send_buffer_end, for bytes that go before those that are held. */
+/* As the functions without "ahead", for bytes that go before those that are held. */
 struct buf *send_buffer_begin_ahead(struct send_buffer *buffer);
 void send_buffer_end_ahead(struct send_buffer *buffer);
+void send_buffer_share_ahead(struct send_buffer *buffer, struct shared_slice shared);
 /* Returns the number of bytes that wait or are in flight, and are not held. */
 size_t send_buffer_size_ahead(const struct send_buffer *buffer);
 

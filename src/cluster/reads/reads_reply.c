@@ -14,6 +14,9 @@
 #include "store/commands/call.h"
 #include "store/commands/internal_call.h"
 
+/* Bytes that one reply may take from stored values. They count toward the client's output. */
+enum { SHARED_SIZE_MAX = 4 * 1024 * 1024 };
+
 /* Fails a stale read while the state is being loaded or replayed. Other reads have waited. */
 static bool can_answer(const struct kvapp_node *node, const struct request *request)
 {
@@ -106,6 +109,9 @@ static bool execute(struct kvapp_node *node, const struct request *request,
      * executes its read again later, when a cursor would have moved on. */
     if (request->takes_stream && room >= REPLY_ROOM_MIN && !reads_cursor(command)) {
         kv_stream_reply(node_kv(node));
+    }
+    if (request->takes_loans && request->has_large_reply) { /* Its client is on this server. */
+        kv_share_values(node_kv(node), least(room, SHARED_SIZE_MAX));
     }
     return state_machine_query(machine, command, least(room, reply_size_max(request, command)),
                                request->takes_loans, ret_reply);

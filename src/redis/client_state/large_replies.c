@@ -6,6 +6,8 @@
  *     the client has read enough ─┬─ this server has the loan ──────────────────► next chunk
  *                                 └─ the leader has it ─► request ──► response ─► next chunk
  *
+ * A string that is stored in one piece is not read in chunks, but sent from where it is.
+ *
  * So a client needs memory for at most three chunks, however slowly it reads. If the server that
  * has the loan dies, the reply cannot be completed, and the connection is closed. A follower
  * therefore has its own loans for every write: see cluster/peers/forwarding/forward_loans.c and
@@ -73,6 +75,8 @@ static void begin_gap(struct large_reply *reply)
     send_buffer_end_ahead(out);
 }
 
+static void share_strings(struct client_connection *connection);
+
 void large_replies_add(struct client_connection *connection, struct slice gaps)
 {
     struct front *front = connection->front;
@@ -96,8 +100,11 @@ void large_replies_add(struct client_connection *connection, struct slice gaps)
         reply->renewed_ms = front_now_ms(front);
         list_push_new(&front->redis->large_replies->waiting, &reply->link);
         begin_gap(reply);
+        share_strings(connection);
     }
-    node_wake(front->node);
+    if (redis->large_reply != NULL) {
+        node_wake(front->node);
+    }
 }
 
 void large_replies_drop(struct front *front, struct buf *gaps, size_t kept_size)
@@ -146,12 +153,12 @@ static void give_up(struct large_reply *reply)
     connection_abort(connection);
 }
 
-/* The last `size` bytes ahead of those that are held are the next piece. */
-static void end_piece(struct large_reply *reply, size_t size)
+/* Call it when the next piece is ahead of the bytes that are held. */
+static void end_piece(struct large_reply *reply, struct slice piece)
 {
     struct client_connection *connection = reply->connection;
     struct buf *out = send_buffer_begin_ahead(&connection->out);
-    loan_note_piece(&reply->writer, slice_of(out->data + out->size - size, size));
+    loan_note_piece(&reply->writer, piece);
     const bool is_last = reply->writer.done == reply->writer.loan.size;
     if (is_last) {
         loan_put_tail(&reply->writer, out);
@@ -164,6 +171,19 @@ static void end_piece(struct large_reply *reply, size_t size)
     } else if (is_last) {
         send_buffer_pass(&connection->out, SIZE_MAX);
         forget(connection);
+    }
+}
+
+/* Fills the next gaps, as long as their strings need no copy. */
+static void share_strings(struct client_connection *connection)
+{
+    struct large_reply *reply;
+    struct shared_slice shared;
+    while ((reply = redis_of(connection)->large_reply) != NULL &&
+           loans_share(connection->front->loans, &reply->writer.loan, &shared)) {
+        send_buffer_share_ahead(&connection->out, shared);
+        end_piece(reply, shared.bytes);
+        shared_bytes_release(shared.owner);
     }
 }
 
@@ -253,9 +273,11 @@ static void read_here(struct large_reply *reply, const struct loan_question *que
     if (question->size == 0) {
         return;
     }
-    if (loans_read(loans, question->number, question->offset, question->size,
-                   send_buffer_begin_ahead(&reply->connection->out))) {
-        end_piece(reply, question->size);
+    struct client_connection *connection = reply->connection;
+    struct buf *out = send_buffer_begin_ahead(&connection->out);
+    if (loans_read(loans, question->number, question->offset, question->size, out)) {
+        end_piece(reply, slice_after(buf_slice(out), out->size - question->size));
+        share_strings(connection);
     } else {
         give_up(reply);
     }
@@ -294,7 +316,7 @@ static void on_piece(struct caller *caller, const struct request *request,
         reply->renewed_ms = front_now_ms(front_of(caller->node));
         if (piece.size > 0) {
             buf_append_slice(send_buffer_begin_ahead(&reply->connection->out), piece);
-            end_piece(reply, piece.size);
+            end_piece(reply, piece);
         }
     }
 }

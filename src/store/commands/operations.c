@@ -139,6 +139,21 @@ bool return_string(struct store *store, const struct string_value *string, size_
     return true;
 }
 
+void return_stored_string(struct store *store, const struct item *item, struct reply *reply)
+{
+    if (!loans_can_share(item) || item->value.size > store->share_room || !store->is_query ||
+        !store->reads_may_lend || store->room < LOAN_SIZE) {
+        reply->data = item->value;
+        return;
+    }
+    const struct loan loan = loans_add_value(store->loans, item);
+    store->share_room -= loan.size;
+    buf_clear(&store->page);
+    loan_encode(&loan, &store->page);
+    reply->is_loan = true;
+    reply->data = buf_slice(&store->page);
+}
+
 bool put_string_value(struct store *store, const struct string_value *string, struct reply *reply)
 {
     if (!has_room(store, store->page.size + 1 + sizeof(uint32_t) + string->size, reply)) {

@@ -53,6 +53,7 @@ struct store {
     struct loans *loans; /* of this server; NULL: nobody reads large strings of replies */
     bool reads_may_lend; /* The reply to a read may have a loan (store/large_values/loans.h), */
     bool call_may_lend;  /* and so may that to the call that is being executed. */
+    size_t share_room;   /* bytes of values that GETs may still lend: see kv_share_values */
     struct string_value uploaded; /* with blocks: it stands for the command's value (uploads.h) */
     struct held_value *held;  /* large elements of the call: store/large_values/large_elements.h */
     bool has_large_option;    /* The call has OPTION_LARGE. */

@@ -337,6 +337,7 @@ void kv_query_lending(struct kv *kv, const struct command *command, size_t reply
     kv->store.budget.work_max = 0;
     kv->total_work += kv->store.work.spent;
     kv->store.scratch_max = 0;
+    kv->store.share_room = 0;
     kv->store.lacks_scratch = false;
     kv->store.is_query = false;
     kv->store.budget.replies = REPLIES_BOUNDED;
@@ -346,6 +347,11 @@ void kv_query_lending(struct kv *kv, const struct command *command, size_t reply
 void kv_stream_reply(struct kv *kv)
 {
     kv->store.budget.replies = REPLIES_STREAMED;
+}
+
+void kv_share_values(struct kv *kv, size_t size)
+{
+    kv->store.share_room = size;
 }
 
 void kv_limit_scratch(struct kv *kv, size_t size)

@@ -104,6 +104,10 @@ void kv_query_lending(struct kv *kv, const struct command *command, size_t reply
  * store/executor/continuation.h. */
 void kv_stream_reply(struct kv *kv);
 
+/* Call it directly before a query that may lend, if a connection of this server gets the reply. Up
+ * to `size` bytes of long strings are then lent instead of copied. */
+void kv_share_values(struct kv *kv, size_t size);
+
 /* Call it directly before a query: limits the memory that it uses beside its reply (scratch_fits).
  */
 void kv_limit_scratch(struct kv *kv, size_t size);

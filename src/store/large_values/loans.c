@@ -1,6 +1,7 @@
 #include "store/large_values/loans.h"
 
 #include "base/memory.h"
+#include "base/slabs.h"
 #include "store/encoding/command.h"
 #include "store/executor/continuation.h"
 
@@ -15,8 +16,16 @@ struct lent {
     struct string_value string;
     size_t from;
     size_t size;
+    struct shared_bytes *owner;        /* of the string's bytes, if it has no blocks; or NULL */
     struct continuation *continuation; /* in place of a string; or NULL */
 };
+
+/* A value that is too large for a slab comes from malloc, so the last owner may simply free it. */
+STATIC_CHECK(offsetof(struct outside_value, references) ==
+                     offsetof(struct shared_bytes, references) &&
+                 sizeof((struct outside_value){0}.references) ==
+                     sizeof((struct shared_bytes){0}.references),
+             "an outside value can be used as shared bytes");
 
 void loan_encode(const struct loan *loan, struct buf *out)
 {
@@ -54,11 +63,19 @@ static struct elements_garbage *garbage_of(struct loans *loans)
     return loans->server_loans != NULL ? &loans->server_loans->garbage : &loans->garbage;
 }
 
+static void release(struct loans *loans, struct string_value *string, struct shared_bytes *owner)
+{
+    string_value_drop(string, garbage_of(loans));
+    if (owner != NULL) {
+        shared_bytes_release(owner);
+    }
+}
+
 static void end(struct loans *loans, struct lent *lent)
 {
     list_remove(&lent->link);
     hash_table_remove(&loans->numbers, &lent->by_number);
-    string_value_drop(&lent->string, garbage_of(loans));
+    release(loans, &lent->string, lent->owner);
     continuation_free(lent->continuation, &loans->garbage);
     free(lent);
 }
@@ -104,6 +121,36 @@ static struct lent *find(const struct loans *loans, uint64_t number)
     return found == NULL ? NULL : CONTAINER_OF(found, struct lent, by_number);
 }
 
+bool loans_can_share(const struct item *item)
+{
+    return item->type == TYPE_STRING && item->value.size > SLAB_BLOCK_SIZE_MAX;
+}
+
+struct loan loans_add_value(struct loans *loans, const struct item *item)
+{
+    CHECK(loans_can_share(item));
+    struct lent *lent = memory_new(1, sizeof *lent);
+    *lent = (struct lent){.string = string_value_of_bytes(item->value),
+                          .size = item->value.size,
+                          .owner = (struct shared_bytes *)(void *)item->outside};
+    lent->owner->references++;
+    const uint64_t number = loans->next_number++;
+    insert(loans, lent, number);
+    return (struct loan){.server = loans->server, .number = number, .size = (uint32_t)lent->size};
+}
+
+bool loans_share(struct loans *loans, const struct loan *loan, struct shared_slice *ret_shared)
+{
+    struct lent *lent = loans_own(loans, loan) ? find(loans, loan->number) : NULL;
+    if (lent == NULL || lent->owner == NULL) {
+        return false;
+    }
+    *ret_shared = (struct shared_slice){lent->owner, slice_of(lent->string.bytes, lent->size)};
+    lent->owner = NULL;
+    end(loans, lent);
+    return true;
+}
+
 uint64_t loans_add_continuation(struct loans *loans, struct continuation *continuation)
 {
     struct lent *lent = memory_new(1, sizeof *lent);
@@ -147,8 +194,12 @@ bool loans_read(struct loans *loans, uint64_t number, size_t offset, size_t size
         return false;
     }
     /* A script pauses while it reads, and the loan may end meanwhile. */
-    struct string_value string = string_value_copy(&lent->string);
+    struct shared_bytes *owner = lent->owner;
+    struct string_value string = owner != NULL ? lent->string : string_value_copy(&lent->string);
     const size_t from = lent->from + offset;
+    if (owner != NULL) {
+        owner->references++;
+    }
     lent->unused_seconds = 0;
     if (offset + size == lent->size) {
         end(loans, lent);
@@ -156,7 +207,7 @@ bool loans_read(struct loans *loans, uint64_t number, size_t offset, size_t size
     if (size > 0) {
         string_value_read(&string, from, size, buf_extend(out, size));
     }
-    string_value_drop(&string, garbage_of(loans));
+    release(loans, &string, owner);
     return true;
 }
 

@@ -9,6 +9,9 @@
  * Loans are not part of the state, and survive the installation of a snapshot. A loan ends when its
  * last byte is read, or when nobody has read or renewed it for LOAN_SECONDS.
  *
+ * A shorter string is also lent if its reader is on the same server, and copying it would take
+ * long. The connection then sends it straight from the item's value (loans_share).
+ *
  * The loans of a script's transaction are collected separately, and then handed over to the loans
  * of the leader. The client's server gets copies (cluster/peers/forwarding/replies_ahead.h). Their
  * numbers have LOAN_OF_SCRIPT and are random, so they remain valid on another server.
@@ -18,6 +21,7 @@
 
 #include "base/hash_table.h"
 #include "base/list.h"
+#include "base/shared_bytes.h"
 #include "store/values/string_value.h"
 
 struct continuation;
@@ -91,6 +95,15 @@ bool loans_own(const struct loans *loans, const struct loan *loan);
 /* Lends `size` bytes of a string, from `from` on. With NULL for `loans` nobody can read them. */
 struct loan loans_add(struct loans *loans, const struct string_value *string, size_t from,
                       size_t size);
+
+/* Whether loans_add_value accepts the string item, and sharing it is faster than copying. */
+bool loans_can_share(const struct item *item);
+
+/* Lends the whole value of such an item, without a copy. */
+struct loan loans_add_value(struct loans *loans, const struct item *item);
+
+/* If loans_add_value has made the loan, ends it and passes its reference to the caller. */
+bool loans_share(struct loans *loans, const struct loan *loan, struct shared_slice *ret_shared);
 
 /* Keeps a continuation (executor/continuation.h) like a loan, and returns its number. */
 uint64_t loans_add_continuation(struct loans *loans, struct continuation *continuation);

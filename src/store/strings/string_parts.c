@@ -53,7 +53,7 @@ void string_get(struct store *store, const struct command *command, struct reply
     }
     reply->revision = item->facts.modify;
     if (item->type == TYPE_STRING) {
-        reply->data = item->value;
+        return_stored_string(store, item, reply);
         return;
     }
     const struct string_value string = string_value_of(item);

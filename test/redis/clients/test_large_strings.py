@@ -32,6 +32,11 @@ def store(connection, key, size):
     return value
 
 
+def count_hits(server) -> int:
+    stats = resp.ask(server.client_address, "INFO", "stats").decode()
+    return int(stats.partition("keyspace_hits:")[2].split()[0])
+
+
 def expect_same(found, wanted, what):
     if found != wanted:
         expect_equal(repr(found)[:200], repr(wanted)[:200], what)
@@ -172,6 +177,38 @@ def a_slow_client_gets_the_value_that_it_asked_for_and_then_its_messages(env):
         expect_same(far.receive(), [1, [value, value]], "through the leader")
         for reader in (near, far):
             expect_equal(reader.receive(), [b"message", b"news", b"1"], "the message")
+
+
+@case(timeout=120)
+def values_below_a_mebibyte_are_sent_as_they_were_when_they_were_read(env: Environment) -> None:
+    """From 32 KiB on, such a value is sent from where it is stored, up to 4 MiB for each batch."""
+    cluster = env.cluster()
+    writer = connect(cluster.wait_leader())
+    sizes = [10, 2 * BLOCK, 2 * BLOCK + 1, 300_000, MIB + 1, *range(MIB - 8, MIB)]
+    keys = [f"k{size}" for size in sizes]
+    for server in cluster.wait_leader(), cluster.followers()[0]:
+        values = [store(writer, key, size) for key, size in zip(keys, sizes)]
+        gets = [("GET", key) for key in keys]
+        asked = [  # what each client sends, and what it must receive
+            (gets[2:4], values[2:4]),
+            ([("MGET", "none", *keys[:5])], [[None, *values[:5]]]),
+            ([("MGET", *keys)], [values]),
+            ([("MULTI",), *gets, ("EXEC",)], [b"OK", *[b"QUEUED"] * len(gets), values]),
+            ([("CLIENT", "REPLY", "SKIP"), gets[3], gets[2], ("PING",)], [values[2], b"PONG"]),
+            (gets[5:9], values[5:9])]
+        expect_same(connect(server).pipeline(gets * 3), values * 3, "a long pipeline")
+        hits = count_hits(server)
+        readers = [connect(server) for _ in asked]
+        for reader, (requests, _) in zip(readers, asked):
+            reader.send(b"".join(resp.encode(*request) for request in requests))
+        wanted = hits + 2 + 5 + 2 * len(keys) + 2 + 4
+        wait_until(lambda s=server, n=wanted: count_hits(s) >= n, 20, "the reads")
+        for key in keys:
+            writer.pipeline([("SETRANGE", key, 5, "changed"), ("SETBIT", key, 3, 1),
+                             ("SETBIT", key, 4, 0), ("APPEND", key, "x"), ("DEL", key)])
+        cluster.wait_equal()
+        for number, (reader, (_, replies)) in enumerate(zip(readers, asked)):
+            expect_same([reader.receive() for _ in replies], replies, f"client {number}")
 
 
 @case(timeout=60)
