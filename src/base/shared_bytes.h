@@ -8,7 +8,8 @@
 
 #include <stdlib.h>
 
-struct shared_bytes {
+/* It may alias, because a stored value that starts with the same count is shared through it. */
+struct __attribute__((may_alias)) shared_bytes {
     uint32_t references;
     alignas(uint64_t) uint8_t data[];
 };

@@ -153,8 +153,7 @@ bool return_string(struct store *store, const struct string_value *string, size_
 /* Returns the value of a TYPE_STRING item, which stays where it is: in the reply, or in a loan. */
 void return_stored_string(struct store *store, const struct item *item, struct reply *reply);
 
-/* As return_string, for a call that returns an item's string. `form` applies if the string is lent.
- */
+/* As return_string, for a call that returns an item's string. `form` applies if it is lent. */
 bool put_string_result(struct store *store, const struct item *item, enum loan_form form,
                        struct reply *reply);
 

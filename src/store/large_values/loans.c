@@ -21,11 +21,10 @@ struct lent {
 };
 
 /* A value that is too large for a slab comes from malloc, so the last owner may simply free it. */
-STATIC_CHECK(offsetof(struct outside_value, references) ==
-                     offsetof(struct shared_bytes, references) &&
-                 sizeof((struct outside_value){0}.references) ==
-                     sizeof((struct shared_bytes){0}.references),
-             "an outside value can be used as shared bytes");
+STATIC_CHECK(offsetof(struct outside_value, references) == 0 &&
+                 offsetof(struct shared_bytes, references) == 0 &&
+                 offsetof(struct outside_value, size) == sizeof(uint32_t),
+             "an outside value starts with the same count as shared bytes");
 
 void loan_encode(const struct loan *loan, struct buf *out)
 {
