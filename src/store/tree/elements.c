@@ -79,7 +79,7 @@ static inline void search_waypoints(const struct elements_leaf *leaf, struct sli
         struct slice found;
         if (offset < leaf->size) {
             (void)element_read_part(leaf->bytes + offset, &found);
-            passed += slice_compare_inline(found, key) <= 0 ? step : 0;
+            passed += step_if(slice_compare_inline(found, key) <= 0, step);
         }
     }
     if (passed > 0) {

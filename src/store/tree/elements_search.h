@@ -45,21 +45,26 @@ static inline int compare_with_prefix(const struct elements_inner *inner, struct
     return compare_bytes(key.data, inner->prefix, inner->prefix_size);
 }
 
-/* Returns the last child whose head is not greater, or else the first child. No branch depends on
- * the heads, since the CPU could not predict it. The node has at least two children. */
+/* A step of a binary search. With PGO, `?:` becomes a branch that the CPU cannot predict. */
+static inline size_t step_if(bool condition, size_t step)
+{
+    return step & -(size_t)condition;
+}
+
+/* Returns the last child whose head is not greater, or else the first child. The node has at least
+ * two children. */
 static inline size_t find_head(const struct elements_inner *inner, uint64_t head)
 {
     const size_t count = inner->node.count;
     const size_t span = (size_t)1 << (31 - __builtin_clz((unsigned)count - 1));
-    const uint64_t *at =
-        inner->heads + ((count - span) & -(size_t)(inner->heads[count - span] <= head));
+    size_t slot = step_if(inner->heads[count - span] <= head, count - span);
 #pragma GCC unroll 5
     for (size_t step = 16; step > 0; step /= 2) {
         if (step < span) {
-            at = at[step] <= head ? at + step : at;
+            slot += step_if(inner->heads[slot + step] <= head, step);
         }
     }
-    return (size_t)(at - inner->heads);
+    return slot;
 }
 
 /* Guesses the key's child, for a prefetch. Unlike inner_search, it reads no other node, so it may
