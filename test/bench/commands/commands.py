@@ -32,7 +32,7 @@ from tap import wait_until
 from templates import SCRIPTS, Inputs
 
 # Advance it after a gain, so that the gain is protected, and after a slowdown that is intended.
-BASELINE = "a4791c40b"
+BASELINE = "f0c1801e4"
 RELEASE_BUILD = ("-Dbuildtype=release", "-Db_ndebug=if-release")
 SLOWDOWN_MAX = 1.25
 # A slow row is measured again with so many times the rounds, since some row is often unlucky.
