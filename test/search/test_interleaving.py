@@ -3,6 +3,7 @@
 import os
 import shlex
 import sys
+import threading
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
@@ -99,6 +100,32 @@ def overlapping_searches_do_not_starve_a_transaction(env: Environment) -> None:
     expect(is_waiting(second), "the later search has waited")
     # It starts when the transaction has run, which may be before that is committed.
     expect(second.receive() in ([DOCUMENTS], [DOCUMENTS - 1]), "it succeeds")
+
+
+@case(timeout=120)
+def searches_that_have_waited_for_an_index_start_together(env: Environment) -> None:
+    server, client = start(env)
+    has_ended = threading.Event()
+
+    def write() -> None:
+        while not has_ended.is_set():
+            client.pipeline([("HSET", "k:1", "n", n) for n in range(20)])
+
+    writer = threading.Thread(target=write)
+    first = begin(server, SLOW_MATCH)
+    writer.start()
+    try:
+        time.sleep(0.05)
+        slow = [connect(server) for _ in range(6)]
+        for one in slow:
+            one.send(resp.encode(*shlex.split(SLOW_MATCH)))
+        time.sleep(0.05)
+        quick = begin(server, COUNT)
+        expect_equal([first.receive(), quick.receive()], [[DOCUMENTS]] * 2)
+        expect(all(map(is_waiting, slow)), "it has not waited for those ahead of it")
+    finally:
+        has_ended.set()
+        writer.join()
 
 
 @case(timeout=90)

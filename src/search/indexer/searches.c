@@ -145,7 +145,8 @@ static void start(struct kvapp_node *node, struct search_task *search,
     store->hold = &search->hold;
     buf_move(&store->page, &search->page);
     searches->active_count++;
-    searches->budget -= advance(node, search, state_machine_slice(&node->machine) / 2);
+    const int64_t budget = searches->budget < 0 ? 0 : state_machine_slice(&node->machine) / 2;
+    searches->budget -= advance(node, search, budget);
     if (search->task.is_running) {
         search->request = request_park(request);
     }
@@ -178,11 +179,14 @@ bool searches_take(struct kvapp_node *node, const struct request *request, struc
                    const struct command *command)
 {
     struct searches *searches = &node->indexer->searches;
-    if (searches->budget < 0) {
+    /* If a search was left for the next turn while others run, a write could outdate the index that
+     * they freeze. It would then wait for each search ahead of it in turn. */
+    const bool may_start = searches->budget >= 0 || !list_empty(&node_search(node)->holds);
+    struct search_task *search = may_start ? idle_task(node) : NULL;
+    if (searches->budget < 0 && search == NULL) {
         node->shared.more_work = true;
         return false;
     }
-    struct search_task *search = idle_task(node);
     const enum search_delay delay =
         search == NULL ? DELAY_OTHER
                        : hold_delay(node_search(node), kv_map(node_kv(node)), command);
