@@ -307,6 +307,12 @@ uint64_t features_read_memory(const struct kvapp_node *node)
     return hook != NULL ? hook(node) : 0;
 }
 
+bool features_read_fork(const struct kvapp_node *node)
+{
+    const __auto_type hook = HOOK(cluster.reads_fork);
+    return hook != NULL && hook(node);
+}
+
 bool features_are_rebuilding(const struct kvapp_node *node, uint64_t id)
 {
     const __auto_type hook = HOOK(cluster.is_rebuilding);

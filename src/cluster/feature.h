@@ -57,6 +57,8 @@ struct cluster_feature {
                       const struct command *command);
     /* Returns the bytes that the feature keeps for reads that clients will continue. */
     uint64_t (*read_memory)(const struct kvapp_node *node);
+    /* Whether such a read is running on a fork, which shares the nodes of the state. */
+    bool (*reads_fork)(const struct kvapp_node *node);
     /* Whether a member, which may be this server, cannot serve such reads yet, although the others
      * probably can. It then should not become the leader. */
     bool (*is_rebuilding)(const struct kvapp_node *node, uint64_t id);
@@ -106,6 +108,7 @@ bool features_claim_read(const struct command *command);
 bool features_take_read(struct kvapp_node *node, const struct request *request, struct slice bytes,
                         const struct command *command);
 uint64_t features_read_memory(const struct kvapp_node *node);
+bool features_read_fork(const struct kvapp_node *node);
 bool features_are_rebuilding(const struct kvapp_node *node, uint64_t id);
 
 bool features_accept_message(uint8_t type);

@@ -31,6 +31,7 @@ static const struct feature search_feature = {
                 .claims_read = hold_is_needed,
                 .take_read = searches_take,
                 .read_memory = indexer_cursors_memory,
+                .reads_fork = searches_are_running,
                 .is_rebuilding = indexer_is_rebuilding,
                 .check_private_health = index_problems_check,
                 .watch_health = index_problems_watch},

@@ -143,7 +143,7 @@ void defragment_step(struct kvapp_node *node)
     } else if (!is_active) {
         check(defragment, node);
         node->shared.more_work |= defragment->phase != DEFRAGMENT_IDLE;
-    } else if (!features_share_state(node)) {
+    } else if (!features_share_state(node) && !features_read_fork(node)) {
         advance(defragment, node);
     }
 }

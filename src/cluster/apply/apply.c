@@ -352,8 +352,10 @@ static bool awaits_memory(struct kvapp_node *node, struct slice encoded, bool is
             return true;
         }
     }
-    return memory_has_holes(memory) &&
-           memory_awaits_compaction(memory, is_own ? slice_of(NULL, 0) : first_command(encoded));
+    node->apply->awaits_compaction =
+        memory_has_holes(memory) &&
+        memory_awaits_compaction(memory, is_own ? slice_of(NULL, 0) : first_command(encoded));
+    return node->apply->awaits_compaction;
 }
 
 static bool is_held_by_query(const struct state_machine *machine)

@@ -13,6 +13,7 @@ struct loans;
 struct apply {
     struct kvapp_node *node;
     struct storage_read read;
+    bool awaits_compaction; /* The next entry does: cluster/memory/ceiling.h. */
     bool is_reading;
     struct buf piece;          /* entries that were read from the disk and are applied next */
     size_t piece_used;         /* offset in `piece` of the next entry to apply */
@@ -29,5 +30,10 @@ struct apply {
 void apply_committed(struct kvapp_node *node);
 /* Whether a client of this server may be waiting for the entry that is being applied. */
 bool apply_has_client(struct loans *loans);
+
+static inline bool apply_awaits_compaction(const struct apply *apply)
+{
+    return apply->awaits_compaction;
+}
 
 #endif

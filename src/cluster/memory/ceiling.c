@@ -23,12 +23,21 @@ static bool stays_above(struct memory_account *memory, uint64_t line, uint64_t s
     return memory->free >= line + memory->allocated + size || MUTATION(no_ceiling);
 }
 
+static bool has_copied_trees(const struct memory_account *memory)
+{
+    return memory->trees > kv_memory(node_kv(memory->node)) + CLIENT_MEMORY_MIN;
+}
+
 bool memory_awaits_snapshot(struct memory_account *memory, size_t size)
 {
     return size >= TREE_ALLOCATION_MIN && snapshot_holds_state(memory->node->snapshot) &&
            !stays_above(memory, memory_high_line(memory), size) &&
-           (memory->needs_compaction ||
-            memory->trees > kv_memory(node_kv(memory->node)) + CLIENT_MEMORY_MIN);
+           (memory->needs_compaction || has_copied_trees(memory));
+}
+
+bool memory_must_drop_forks(struct memory_account *memory)
+{
+    return has_copied_trees(memory) && !stays_above(memory, memory_critical_line(memory), 0);
 }
 
 bool memory_is_above_floor(struct memory_account *memory, size_t size)

@@ -160,8 +160,10 @@ static const char *find_problem(struct replica *replica)
         return "it is too far behind. Raise the replica class of client-output-buffer-limit, or "
                "give this server more memory";
     }
-    if (memory_is_needed(front->node) &&
-        (replica->copy != NULL || unsent_size(replica) > backlog_size_max(front))) {
+    const bool holds_memory =
+        replica->copy != NULL || unsent_size(replica) > backlog_size_max(front);
+    if ((holds_memory && memory_is_needed(front->node)) ||
+        (replica->copy != NULL && memory_must_drop_forks(front->memory))) {
         return "memory is low, and its full sync or unsent writes are using memory";
     }
     const uint64_t alive_ms = larger(replica->progress_ms, replica->connection->active_us / 1000);

@@ -1,6 +1,7 @@
 #include "search/indexer/searches.h"
 
 #include "base/memory.h"
+#include "cluster/apply/apply.h"
 #include "cluster/node.h"
 #include "cluster/reads/reads.h"
 #include "io/task.h"
@@ -147,6 +148,10 @@ static void start(struct kvapp_node *node, struct search_task *search,
     searches->active_count++;
     const int64_t budget = searches->budget < 0 ? 0 : state_machine_slice(&node->machine) / 2;
     searches->budget -= advance(node, search, budget);
+    if (search->task.is_running && apply_awaits_compaction(node->apply)) {
+        task_cancel(&search->task); /* now, or a series of searches would always leave a fork */
+        searches->budget -= advance(node, search, budget);
+    }
     if (search->task.is_running) {
         search->request = request_park(request);
     }
@@ -210,12 +215,13 @@ bool searches_take(struct kvapp_node *node, const struct request *request, struc
 
 /* ---- the turn ---- */
 
-/* A fork keeps overwritten values in memory, and a frozen index collects changed keys. The log
- * must not wait for either. */
+/* A fork keeps overwritten values in memory and prevents compaction, and a frozen index collects
+ * changed keys. The log must not wait for either. */
 static bool is_in_the_way(struct kvapp_node *node, const struct search_task *search)
 {
     return node->shared.has_dropped_state || memory_pressure(&node->memory) == PRESSURE_CRITICAL ||
-           state_machine_awaits_memory(&node->machine) ||
+           state_machine_awaits_memory(&node->machine) || apply_awaits_compaction(node->apply) ||
+           memory_must_drop_forks(&node->memory) ||
            hold_deferred_size(&search->hold) > memory_share(&node->memory, DEFERRED_MAX);
 }
 
@@ -287,6 +293,11 @@ uint64_t searches_queued(const struct searches *searches)
         count++;
     }
     return count;
+}
+
+bool searches_are_running(const struct kvapp_node *node)
+{
+    return node->indexer->searches.active_count > 0;
 }
 
 bool searches_none(const struct kvapp_node *node)

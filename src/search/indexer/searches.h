@@ -45,6 +45,7 @@ uint64_t searches_queued(const struct searches *searches);
 /* Whether searches_step has nothing to do. */
 bool searches_are_idle(const struct kvapp_node *node);
 
+bool searches_are_running(const struct kvapp_node *node);
 bool searches_none(const struct kvapp_node *node);
 void searches_stop(struct kvapp_node *node);
 

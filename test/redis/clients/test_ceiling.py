@@ -9,6 +9,7 @@ import random
 import re
 import subprocess
 import sys
+import threading
 from typing import Any
 from collections.abc import Callable, Iterator
 
@@ -43,8 +44,8 @@ def names(numbers: Any) -> list[bytes]:
     return [name(number) for number in numbers]
 
 
-def mset(numbers: Any) -> Request:
-    return ("MSET", *[word for key in names(numbers) for word in (key, VALUE)])
+def mset(numbers: Any, value: bytes = VALUE) -> Request:
+    return ("MSET", *[word for key in names(numbers) for word in (key, value)])
 
 
 def hset(numbers: Any) -> Request:
@@ -130,13 +131,52 @@ def and_scripts_can_delete_them(env: Environment) -> None:
 
 
 @case(timeout=120)
-def a_stalled_reader_of_the_whole_database_is_disconnected_in_time(env: Environment) -> None:
+def slow_searches_give_way_to_deletes(env: Environment) -> None:
+    """Deletes copy the leaves that a search shares, and these cannot be compacted either."""
+    slow = ("FT.SEARCH", "notes", "-(%s)" % "|".join(f"*q{n}*" for n in range(600)),
+            "LIMIT", 0, 0, "DIALECT", 2)
+    has_ended = threading.Event()
+
+    def search(address: str) -> None:
+        with resp.Connection(address, timeout=60) as client, contextlib.suppress(OSError, EOFError):
+            while not has_ended.is_set():
+                client.ask(*slow)
+
+    with store(env) as (cluster, redis):
+        redis.ask("FT.CREATE", "notes", "PREFIX", 1, "note:", "SCHEMA", "text", "TEXT")
+        redis.pipeline([("HSET", f"note:{n}", "text", f"a{n} b{n} c{n}") for n in range(2000)])
+        count = fill(redis, lambda numbers: mset(numbers, VALUE[:60]))
+        searchers = [threading.Thread(target=search, args=[cluster.servers[0].client_address])
+                     for _ in range(3)]
+        for searcher in searchers:
+            searcher.start()
+        try:
+            for some in scattered(count, count // 2):
+                expect_equal(redis.ask("DEL", *names(some)), len(some), "the deleted keys")
+        finally:
+            has_ended.set()
+            for searcher in searchers:
+                searcher.join()
+        expect_equal(redis.ask(*slow), [2000], "a search afterwards")
+
+
+def check_deletes_beside_a_stalled_client(env: Environment, requests: bytes) -> None:
     with store(env) as (cluster, redis):
         count = fill(redis, mset)
         with resp.Connection(cluster.servers[0].client_address) as stalled:
-            stalled.send(resp.encode("KEYS", "*") * 4)
+            stalled.send(requests)
             for some in scattered(count, count // 2):
                 expect_equal(redis.ask("DEL", *names(some)), len(some), "the deleted keys")
+
+
+@case(timeout=120)
+def a_stalled_reader_of_the_whole_database_is_disconnected_in_time(env: Environment) -> None:
+    check_deletes_beside_a_stalled_client(env, resp.encode("KEYS", "*") * 4)
+
+
+@case(timeout=120)
+def so_is_a_replica_that_stalls_in_its_full_sync(env: Environment) -> None:
+    check_deletes_beside_a_stalled_client(env, resp.encode("PSYNC", "?", "-1"))
 
 
 @case(timeout=120)
