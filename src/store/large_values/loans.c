@@ -16,7 +16,7 @@ struct lent {
     struct string_value string;
     size_t from;
     size_t size;
-    struct shared_bytes *owner;        /* of the string's bytes, if it has no blocks; or NULL */
+    struct shared_bytes *owner;        /* owns the bytes of a contiguous string; or NULL */
     struct continuation *continuation; /* in place of a string; or NULL */
 };
 
@@ -101,17 +101,23 @@ static void insert(struct loans *loans, struct lent *lent, uint64_t number)
     list_push_new(&loans->lent, &lent->link);
 }
 
+static struct loan add(struct loans *loans, struct lent content)
+{
+    struct lent *lent = memory_new(1, sizeof *lent);
+    const uint64_t number = loans->next_number++;
+    *lent = content;
+    insert(loans, lent, number);
+    return (struct loan){.server = loans->server, .number = number, .size = (uint32_t)lent->size};
+}
+
 struct loan loans_add(struct loans *loans, const struct string_value *string, size_t from,
                       size_t size)
 {
     if (loans == NULL) {
         return (struct loan){.size = (uint32_t)size};
     }
-    struct lent *lent = memory_new(1, sizeof *lent);
-    *lent = (struct lent){.string = string_value_copy(string), .from = from, .size = size};
-    const uint64_t number = loans->next_number++;
-    insert(loans, lent, number);
-    return (struct loan){.server = loans->server, .number = number, .size = (uint32_t)size};
+    return add(loans,
+               (struct lent){.string = string_value_copy(string), .from = from, .size = size});
 }
 
 static struct lent *find(const struct loans *loans, uint64_t number)
@@ -128,14 +134,10 @@ bool loans_can_share(const struct item *item)
 struct loan loans_add_value(struct loans *loans, const struct item *item)
 {
     CHECK(loans_can_share(item));
-    struct lent *lent = memory_new(1, sizeof *lent);
-    *lent = (struct lent){.string = string_value_of_bytes(item->value),
-                          .size = item->value.size,
-                          .owner = (struct shared_bytes *)(void *)item->outside};
-    lent->owner->references++;
-    const uint64_t number = loans->next_number++;
-    insert(loans, lent, number);
-    return (struct loan){.server = loans->server, .number = number, .size = (uint32_t)lent->size};
+    item->outside->references++;
+    return add(loans, (struct lent){.string = string_value_of_bytes(item->value),
+                                    .size = item->value.size,
+                                    .owner = (struct shared_bytes *)(void *)item->outside});
 }
 
 bool loans_share(struct loans *loans, const struct loan *loan, struct shared_slice *ret_shared)
@@ -152,11 +154,7 @@ bool loans_share(struct loans *loans, const struct loan *loan, struct shared_sli
 
 uint64_t loans_add_continuation(struct loans *loans, struct continuation *continuation)
 {
-    struct lent *lent = memory_new(1, sizeof *lent);
-    const uint64_t number = loans->next_number++;
-    lent->continuation = continuation;
-    insert(loans, lent, number);
-    return number;
+    return add(loans, (struct lent){.continuation = continuation}).number;
 }
 
 struct continuation *loans_take_continuation(struct loans *loans, uint64_t number)

@@ -138,7 +138,7 @@ def slow_searches_give_way_to_deletes(env: Environment) -> None:
     has_ended = threading.Event()
 
     def search(address: str) -> None:
-        with resp.Connection(address, timeout=60) as client, contextlib.suppress(OSError, EOFError):
+        with resp.Connection(address, timeout=60) as client:
             while not has_ended.is_set():
                 client.ask(*slow)
 

@@ -12,6 +12,7 @@ sys.path.insert(0, os.path.join(HERE, ".."))
 import resp
 from cluster import Environment
 from differential import RedisServer
+from migrating import info
 from tap import case, expect, expect_equal, release_of, run, wait_until
 
 MIB = 1024 * 1024
@@ -33,8 +34,7 @@ def store(connection, key, size):
 
 
 def count_hits(server) -> int:
-    stats = resp.ask(server.client_address, "INFO", "stats").decode()
-    return int(stats.partition("keyspace_hits:")[2].split()[0])
+    return int(info(server.client_address, "keyspace_hits"))
 
 
 def expect_same(found, wanted, what):
