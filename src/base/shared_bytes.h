@@ -8,7 +8,7 @@
 
 #include <stdlib.h>
 
-/* It may alias, because a stored value that starts with the same count is shared through it. */
+/* may_alias: loans.c casts stored values to this type. Both start with a 32-bit reference count. */
 struct __attribute__((may_alias)) shared_bytes {
     uint32_t references;
     alignas(uint64_t) uint8_t data[];

@@ -57,7 +57,7 @@ struct cluster_feature {
                       const struct command *command);
     /* Returns the bytes that the feature keeps for reads that clients will continue. */
     uint64_t (*read_memory)(const struct kvapp_node *node);
-    /* Whether such a read is running on a fork, which shares the nodes of the state. */
+    /* Whether a read of this feature is running on a fork, whose shared nodes cannot move. */
     bool (*reads_fork)(const struct kvapp_node *node);
     /* Whether a member, which may be this server, cannot serve such reads yet, although the others
      * probably can. It then should not become the leader. */

@@ -13,7 +13,7 @@ struct loans;
 struct apply {
     struct kvapp_node *node;
     struct storage_read read;
-    bool awaits_compaction; /* The next entry does: cluster/memory/ceiling.h. */
+    bool awaits_compaction; /* The next entry waits for a slab compaction: memory/ceiling.h. */
     bool is_reading;
     struct buf piece;          /* entries that were read from the disk and are applied next */
     size_t piece_used;         /* offset in `piece` of the next entry to apply */

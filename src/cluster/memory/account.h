@@ -228,8 +228,9 @@ static inline void memory_read_soon(struct memory_account *memory)
 /* Whether memory is short, or a read or an entry waits for it. */
 bool memory_is_needed(const struct kvapp_node *node);
 
-/* Whether the nodes that writes have copied from forks leave too little memory. The pressure does
- * not show that while clients hold little, and deletes do not wait. May take a reading. */
+/* Whether forks keep old tree nodes alive while free memory is below the critical line. May take a
+ * reading. memory_is_needed misses this case: there is no pressure while client buffers are small,
+ * and deletes overdraw instead of waiting for memory. */
 bool memory_must_drop_forks(struct memory_account *memory);
 
 /* Returns how much one request may allocate before memory is critical. */

@@ -14,7 +14,7 @@
 #include "store/commands/call.h"
 #include "store/commands/internal_call.h"
 
-/* Bytes that one reply may take from stored values. They count toward the client's output. */
+/* The most bytes that one reply sends without copying. They count toward the client's output. */
 enum { SHARED_SIZE_MAX = 4 * 1024 * 1024 };
 
 /* Fails a stale read while the state is being loaded or replayed. Other reads have waited. */

@@ -6,12 +6,13 @@
  *     the client has read enough ─┬─ this server has the loan ──────────────────► next chunk
  *                                 └─ the leader has it ─► request ──► response ─► next chunk
  *
- * A string that is stored in one piece is not read in chunks, but sent from where it is.
- *
  * So a client needs memory for at most three chunks, however slowly it reads. If the server that
  * has the loan dies, the reply cannot be completed, and the connection is closed. A follower
  * therefore has its own loans for every write: see cluster/peers/forwarding/forward_loans.c and
  * cluster/peers/forwarding/replies_ahead.h.
+ *
+ * A string that is stored contiguously needs no chunks: the send buffer references the stored
+ * value.
  */
 #include "base/memory.h"
 #include "cluster/peers/messages.h"
@@ -153,7 +154,7 @@ static void give_up(struct large_reply *reply)
     connection_abort(connection);
 }
 
-/* Call it when the next piece is ahead of the bytes that are held. */
+/* Call it after adding the piece to the send buffer, ahead of the held bytes. */
 static void end_piece(struct large_reply *reply, struct slice piece)
 {
     struct client_connection *connection = reply->connection;

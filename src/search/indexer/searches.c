@@ -149,7 +149,8 @@ static void start(struct kvapp_node *node, struct search_task *search,
     const int64_t budget = searches->budget < 0 ? 0 : state_machine_slice(&node->machine) / 2;
     searches->budget -= advance(node, search, budget);
     if (search->task.is_running && apply_awaits_compaction(node->apply)) {
-        task_cancel(&search->task); /* now, or a series of searches would always leave a fork */
+        /* Cancel it in this turn, or a stream of new searches would block compaction forever. */
+        task_cancel(&search->task);
         searches->budget -= advance(node, search, budget);
     }
     if (search->task.is_running) {
@@ -184,8 +185,8 @@ bool searches_take(struct kvapp_node *node, const struct request *request, struc
                    const struct command *command)
 {
     struct searches *searches = &node->indexer->searches;
-    /* If a search was left for the next turn while others run, a write could outdate the index that
-     * they freeze. It would then wait for each search ahead of it in turn. */
+    /* While an index is frozen, start the search even if this turn's budget is spent. By the next
+     * turn, a write may have outdated the index, and the search would have to wait for the thaw. */
     const bool may_start = searches->budget >= 0 || !list_empty(&node_search(node)->holds);
     struct search_task *search = may_start ? idle_task(node) : NULL;
     if (searches->budget < 0 && search == NULL) {

@@ -150,7 +150,7 @@ static inline bool is_string(const struct item *item, struct reply *reply)
 bool return_string(struct store *store, const struct string_value *string, size_t from, size_t size,
                    bool may_lend, struct reply *reply);
 
-/* Returns the value of a TYPE_STRING item, which stays where it is: in the reply, or in a loan. */
+/* Returns the value of a TYPE_STRING item without copying it, either directly or as a loan. */
 void return_stored_string(struct store *store, const struct item *item, struct reply *reply);
 
 /* As return_string, for a call that returns an item's string. `form` applies if it is lent. */

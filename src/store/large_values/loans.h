@@ -9,8 +9,8 @@
  * Loans are not part of the state, and survive the installation of a snapshot. A loan ends when its
  * last byte is read, or when nobody has read or renewed it for LOAN_SECONDS.
  *
- * A shorter string is also lent if its reader is on the same server, and copying it would take
- * long. The connection then sends it straight from the item's value (loans_share).
+ * A shorter string above SLAB_BLOCK_SIZE_MAX is also lent if the client is connected to this
+ * server. The connection then sends the stored value without copying it (loans_share).
  *
  * The loans of a script's transaction are collected separately, and then handed over to the loans
  * of the leader. The client's server gets copies (cluster/peers/forwarding/replies_ahead.h). Their

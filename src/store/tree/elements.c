@@ -138,7 +138,8 @@ void elements_prefetch(const struct elements *elements, const struct slice keys[
          level--) {
         for (size_t i = 0; i < count; i++) {
             const struct elements_inner *inner = inner_of(nodes[i]);
-            /* High in the tree, all children with keys of one kind often have the same head. */
+            /* In upper levels, a long key prefix gives many children the same head, so a guess
+             * would pick the wrong child. */
             const size_t slot =
                 level > 1 ? inner_search(inner, keys[i]) : inner_guess(inner, keys[i]);
             children[i] = &inner->children[slot];
