@@ -106,11 +106,15 @@ def health_fails_within_five_seconds_of_a_write_that_cannot_commit(env: Environm
 
 @case(timeout=90)
 def writes_are_refused_promptly_with_one_disk_full_and_one_server_down(env: Environment) -> None:
-    with small_witness(env, size=5) as cluster:
+    with small_witness(env, "--log-level", "debug", size=5) as cluster:
         leader, follower, *dead, witness = cluster.servers
         store = Store(cluster, 6)
         fill(witness)
         store.write(16)
+        # A snapshot that arrives later might make room, so writes would rightly wait for it.
+        env.client(cluster, "snapshot", timeout=WAIT_S)
+        seen = len(leader.log())
+        wait_until(lambda: "has no room for it" in leader.log()[seen:], WAIT_S, "it does not fit")
         for server in dead:
             server.kill()
         with resp.Connection(leader.client_address, WAIT_S) as first:
