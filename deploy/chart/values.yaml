@@ -47,7 +47,7 @@ image:
 # Per server. Read "Larger volumes" before you change this. To use existing volumes, name their
 # claims data-kvapp-0 and so on. If they hold data, keep their namespace and `fullnameOverride`.
 storage:
-  size: 10Gi # seven times the memory of all keys, plus 1 GB
+  size: 10Gi # nine times the memory of all keys, plus 3 GB
   class: "" # empty: the default class; "-": none, for pre-provisioned volumes
   labels: {} # for the volume claims
   annotations: {}

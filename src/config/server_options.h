@@ -214,7 +214,7 @@ SHARED_OPTION(WATCHDOG, "watchdog", OPTION_MS, "MS", GROUP_MONITORING,
 
 SHARED_OPTION(READS, "reads", OPTION_ENUM, "HOW", GROUP_CLUSTER, OWNER_CLIENT | OWNER_BENCH,
     FIELD(reads), .initial = "default", .choices = "default|leader|linearizable|lease|stale",
-    .help = "How this server serves reads, unless the client requests another mode. leader: only "
+    .help = "The default read mode. Followers still serve Redis and etcd reads. leader: only "
             "the leader replies, after a majority has confirmed its leadership. linearizable: any "
             "server replies, after asking the leader for the latest commit index. lease: the "
             "leader replies immediately. This requires clocks that run at the same rate, and all "
@@ -303,9 +303,9 @@ SERVER_OPTION(MEMORY_MAX, "memory-max", OPTION_BYTES, "BYTES", GROUP_MEMORY,
 SERVER_OPTION(MAXMEMORY, "maxmemory", OPTION_TEXT, "BYTES", GROUP_COMMON,
     CLUSTER_WIDE, .initial = "0",
     .help = "The memory limit of all servers, in Redis's units, such as 256mb. It overrides their "
-            "--memory-max, unless it is 0. This option and the next ten are cluster-wide: the "
-            "cluster applies a new value when a server starts with it, and keeps it until the "
-            "option or a client changes it.")
+            "--memory-max, unless it is 0. This option is cluster-wide: the cluster applies a "
+            "new value when a server starts with it, and keeps it until the option or a client "
+            "changes it.")
 
 SERVER_OPTION(MAXMEMORY_POLICY, "maxmemory-policy", OPTION_ENUM, "POLICY", GROUP_COMMON,
     CLUSTER_WIDE, .initial = "noeviction",
@@ -351,8 +351,7 @@ SERVER_OPTION(SEARCH_TIMEOUT, "search-timeout", OPTION_U64, "MS", GROUP_REDIS,
 SERVER_OPTION(REDIS_COMPATIBILITY, "redis-compatibility", OPTION_ENUM, "VERSION", GROUP_REDIS,
     CLUSTER_WIDE, .initial = "8.4", .choices = "7.0|8.4",
     .help = "The Redis version that the cluster reports, and whose reply formats it uses. All "
-            "commands are available with both. Clusters that were created by kvapp 0.7 or older "
-            "keep 7.0 until this is set.")
+            "commands are available with both. An upgrade keeps the cluster's present value.")
 
 SERVER_OPTION(JSON_EMPTY_DOCUMENTS, "json-empty-documents", OPTION_ENUM, "ACTION", GROUP_REDIS,
     CLUSTER_WIDE, .initial = "delete", .choices = "delete|keep",

@@ -102,7 +102,7 @@ OPTION(FORCE, "force", OPTION_FLAG, NULL,
     .other_owners = OWNER_BACKUP | OWNER_EXPORT | OWNER_REWIND,
     .other_help = "Overwrite an existing file.")
 
-OPTION(EVERY, "every", OPTION_MS, "TIME", OWNER_BACKUP,
+OPTION(EVERY, "every", OPTION_MS, "MS", OWNER_BACKUP,
     RANGE(1000, YEAR_MS),
     .help = "Write a new backup to the directory or bucket at this interval, such as 1h, until "
             "Ctrl-C.")
@@ -112,7 +112,7 @@ OPTION(KEEP, "keep", OPTION_U64, "N", OWNER_BACKUP,
     .help = "Write the backup to the directory or bucket, and keep only the newest N backups "
             "there. Other files are not deleted, nor backups that another job keeps.")
 
-OPTION(LOG_EVERY, "log-every", OPTION_MS, "TIME", OWNER_BACKUP,
+OPTION(LOG_EVERY, "log-every", OPTION_MS, "MS", OWNER_BACKUP,
     RANGE(0, 3600 * 1000),
     .help = "With --every, also archive the log at this interval, such as 10s, so that `kvapp "
             "rewind` can restore any point in time. 0 turns archiving off.")

@@ -238,10 +238,10 @@ def shards_are_assembled_and_return_after_a_lost_volume_and_a_restore(env: Envir
 
 @case(timeout=400)
 def a_release_without_shards_is_split_under_load_and_upgraded(env: Environment) -> None:
-    enforce, upgrade, split = commands_of("KUBERNETES.md", "Splitting a shard")
+    count_slots, upgrade, split = commands_of("KUBERNETES.md", "Splitting a shard")
     with installed(env, {}) as release:
         pods, first = release.servers, release.pods("server").keys()
-        pods.paste(enforce)
+        pods.paste(count_slots)
         release.upgrade("shards=2", refusal="raise splits")
         notes = release.helm(*upgrade.replace("deploy/chart", chart.CHART).split()[1:])
         expect(" ".join(f"kvapp-shard1-{at}{DOMAIN}" for at in range(3)) in notes, notes)

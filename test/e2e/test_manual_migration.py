@@ -49,23 +49,23 @@ def password_in(output: str) -> str:
     return str(re.findall(r"rediss://\w+:(\w+)@", output)[0])
 
 
-def prepare_replica(site: Site) -> list[str]:
-    """Gives Redis its login and certificates. Returns the commands that start the replication."""
-    user, certificate, configure, *start = examples_of("REPLICAS.md", "Setting up a Redis replica")
-    password = password_in(paste(site, user))
+def prepare_replica(site: Site, without: str = "") -> None:
+    """Gives Redis its certificates, and a login that lacks the rule `without`."""
+    user, certificate, configure = examples_of("MIGRATING.md", "From Redis or Valkey")[:3]
+    password = password_in(paste(site, user.command.replace(without, "")))
     paste(site, certificate)
     site.paste("cp ~/.config/kvapp/certs/{ca,client-replica,client-replica-key}.pem ../db5")
     paste(site, configure.command.replace("PASSWORD", password)
           .replace("/etc/redis", str(site.root / "db5")))
-    return [example.command for example in start]
 
 
 @case(timeout=120)
 def a_redis_replica_follows_also_after_its_restart(env: Environment) -> None:
     with site_of(env) as site:
         redis = start_redis(site)
-        for command in prepare_replica(site):
-            paste(site, command)
+        prepare_replica(site, without="+kv.follow")
+        for example in examples_of("REPLICAS.md", "Setting up a Redis replica"):
+            paste(site, example.command)
         for planet in ("earth", "mars"):
             site.paste("kvapp client put planet " + planet)
             wait_for(site, "redis-cli -h old get planet", (planet + "\n").__eq__)
@@ -75,7 +75,7 @@ def a_redis_replica_follows_also_after_its_restart(env: Environment) -> None:
 
 @case(timeout=120)
 def redis_is_migrated_and_rolled_back(env: Environment) -> None:
-    check, replicate, verify, cut_over = examples_of("MIGRATING.md", "From Redis or Valkey")
+    check, replicate, verify, cut_over = examples_of("MIGRATING.md", "From Redis or Valkey")[3:]
     roll_back, = examples_of("MIGRATING.md", "Rolling back")
     with site_of(env) as site:
         start_redis(site)

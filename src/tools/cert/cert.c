@@ -86,7 +86,7 @@ static void print_next_steps(const struct cert_run *run)
                      "and\nclients have their files. Then connect a client:\n");
     } else {
         (void)printf("\nCopy ca.pem and these two files to the client, and connect. The user must "
-                     "exist:\n`kvapp client acl setuser %s on ...` creates it.\n",
+                     "exist:\n`kvapp client user add %s` creates one.\n",
                      run->first_user);
     }
     print_client(run);

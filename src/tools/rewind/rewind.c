@@ -186,7 +186,7 @@ static void suggest_restore(const struct rewinding *rewinding)
         (void)fprintf(out, " --data-dir rewound-%" PRIu64 "\n", index);
         (void)fputs(
             "\nFor a cluster of several members, restore it on each one, with that member's "
-            "--node-id\nand the same --cluster. See `kvapp restore --help`.\n",
+            "--config\ninstead of --data-dir. See `kvapp restore --help`.\n",
             out);
     }
 }

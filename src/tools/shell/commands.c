@@ -329,7 +329,8 @@ static const struct cli_command own_commands[] = {
             "apply.\n"
             "\n"
             "With --every, the command may run on several machines: one takes the backups, and "
-            "another takes over if it stops. `health` reports the age of the newest backup.\n"
+            "another takes over if it stops. `health` reports the age of the newest backup; with "
+            "shards, add --shard N.\n"
             "\n"
             "With --log-every, it also archives the log, from which `kvapp rewind` restores any "
             "moment.\n"
@@ -501,7 +502,7 @@ static const struct cli_command own_commands[] = {
             "    shard move N FROM TO moves the member of shard N to another host\n"
             "    shard split N HOST... [--witness HOST]\n"
             "                         moves half of N's slots to a new shard on these hosts\n"
-            "    shard split          shows the progress of a split\n"
+            "    shard split          follows a split until it ends\n"
             "    shard cancel         ends a split whose slots have not moved yet\n"
             "status, health, config, upgrade and similar commands cover all shards. With "
             "--shard N, any command applies to that shard only.",
