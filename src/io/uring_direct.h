@@ -9,7 +9,7 @@
  * bytes of a durable write are copied to an aligned buffer, and writes that do not fit the rules
  * use the page cache. Even for megabytes, that copy costs far less than allocating pages in the
  * cache. Whole pages that are already aligned are written in place, durable or not.
- * Writes with IO_WRITE_CACHED, such as the zeros that fill a new segment, are never direct.
+ * Writes with IO_WRITE_CACHED are never direct.
  *
  * When other processes keep all CPUs busy, a direct write is slower than a buffered one. It is
  * completed by a system-wide kernel thread, which must wait until one of those processes has used

@@ -1,12 +1,13 @@
 #include "log/segment_prealloc.h"
 
+#include "base/amounts.h"
+#include "base/zeros.h"
 #include "log/log_read.h"
 #include "log/storage_internal.h"
 
 #include <inttypes.h>
 
 static const char spare_name[] = "spare.tmp";
-static const uint8_t zeros[PREALLOC_ZEROS_SIZE];
 
 static void on_op_done(struct io_file_op *op, int64_t result);
 static void created(struct segment_prealloc *prealloc);
@@ -158,17 +159,11 @@ static void fill(struct segment_prealloc *prealloc)
         header_write(prealloc);
         return;
     }
-    size_t count = 0;
-    while (left > 0 && count < PREALLOC_PARTS_MAX) {
-        size_t size = left < sizeof zeros ? (size_t)left : sizeof zeros;
-        prealloc->parts[count++] =
-            (struct iovec){.iov_base = (void *)(uintptr_t)zeros, .iov_len = size};
-        left -= size;
-    }
-    /* A direct write of these repeated pages can need hundreds of scatter-gather entries, which
-     * makes a virtual disk much slower. */
+    const struct zeros zeros = zeros_get();
+    prealloc->part = (struct iovec){.iov_base = (void *)(uintptr_t)zeros.data,
+                                    .iov_len = least(left, ZEROS_SIZE)};
     io_write(prealloc->storage->io, begin(prealloc, fill), prealloc->file, prealloc->filled,
-             prealloc->parts, count, IO_WRITE_DURABLE | IO_WRITE_CACHED);
+             &prealloc->part, 1, IO_WRITE_DURABLE | (zeros.is_contiguous ? 0 : IO_WRITE_CACHED));
 }
 
 /* ---- a freed file ---- */
@@ -262,8 +257,8 @@ static void header_write(struct segment_prealloc *prealloc)
     struct storage *storage = prealloc->storage;
     prealloc->segment.salt = io_random(storage->io);
     segment_encode(&prealloc->segment, &storage->identity, prealloc->header);
-    prealloc->parts[0] = (struct iovec){.iov_base = prealloc->header, .iov_len = SECTOR_SIZE};
-    io_write(storage->io, begin(prealloc, header_written), prealloc->file, 0, prealloc->parts, 1,
+    prealloc->part = (struct iovec){.iov_base = prealloc->header, .iov_len = SECTOR_SIZE};
+    io_write(storage->io, begin(prealloc, header_written), prealloc->file, 0, &prealloc->part, 1,
              IO_WRITE_DURABLE);
 }
 

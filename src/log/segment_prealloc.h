@@ -29,11 +29,7 @@
 #include "log/layout.h"
 #include "log/segment.h"
 
-/* The size of one write of zeros: large enough to be fast, small enough not to delay the log much.
- */
 enum {
-    PREALLOC_ZEROS_SIZE = 16 * 1024,
-    PREALLOC_PARTS_MAX = 64,
     /* The pause after an attempt without space: the shortest, the longest, and its length as a
      * multiple of the time that the attempt took. */
     PREALLOC_PAUSE_US = 250 * 1000,
@@ -63,7 +59,7 @@ struct segment_prealloc {
     struct segment segment;
     bool recycles_freed; /* the new segment is made from a freed one */
     uint64_t filled;
-    struct iovec parts[PREALLOC_PARTS_MAX];
+    struct iovec part;
     uint8_t header[SECTOR_SIZE];
     uint64_t freed_first; /* number of the first segment that compaction has freed */
     uint64_t freed_end;   /* number of the last freed segment, plus one */
