@@ -80,6 +80,9 @@ static int on_protocols_offered(SSL *session, const unsigned char **ret_name,
     return SSL_TLSEXT_ERR_NOACK;
 }
 
+/* AES-128 comes first, as in browsers: it encrypts faster, and so does its SHA-256 hash. */
+#define TLS_13_SUITES "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256"
+
 static bool use_rules(SSL_CTX *context)
 {
     SSL_CTX_set_alpn_select_cb(context, on_protocols_offered, NULL);
@@ -90,7 +93,8 @@ static bool use_rules(SSL_CTX *context)
     (void)SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
     return SSL_CTX_set_num_tickets(context, 0) == 1 &&
            SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION) == 1 &&
-           SSL_CTX_set_cipher_list(context, "ECDHE+AESGCM:ECDHE+CHACHA20") == 1;
+           SSL_CTX_set_cipher_list(context, "ECDHE+AESGCM:ECDHE+CHACHA20") == 1 &&
+           SSL_CTX_set_ciphersuites(context, TLS_13_SUITES) == 1;
 }
 
 static bool refuse(const char *what, const char *path, const char *cause, char *reason, size_t size)
