@@ -274,9 +274,10 @@ static void keep_bytes(struct client_connection *connection, struct slice bytes)
     struct redis_connection *redis = redis_of(connection);
     const struct resp_decoder *decoder = &redis->decoder;
     const size_t end = decoder->from + decoder->argument_size + strlen("\r\n");
-    if (decoder->in_argument && !decoder->discards && end <= bytes.size * RESERVE_FACTOR &&
-        !connection->front->memory->is_tight) {
-        (void)buf_reserve(&redis->received, end);
+    const size_t kept = redis->received.size - redis->decoded_size;
+    if (decoder->in_argument && !decoder->discards && end > kept &&
+        end <= (kept + bytes.size) * RESERVE_FACTOR && !connection->front->memory->is_tight) {
+        (void)buf_reserve(&redis->received, end - kept);
     }
     buf_append_slice(&redis->received, bytes);
 }
@@ -307,7 +308,7 @@ static void take_bytes(struct client_connection *connection, struct slice bytes)
             keep_bytes(connection, slice_after(bytes, used));
         }
     } else {
-        buf_append_slice(&redis->received, bytes);
+        keep_bytes(connection, bytes);
         const size_t from = redis->decoded_size;
         redis->decoded_size += execute_bytes(
             connection, slice_of(redis->received.data + from, redis->received.size - from));
