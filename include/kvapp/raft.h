@@ -53,6 +53,7 @@ enum {
     RAFT_MESSAGES_MAX = 64,  /* messages that one step may send */
     RAFT_ADDRESS_SIZE = 264, /* "host:port" with its NUL */
     RAFT_LEASE_PERCENT = 60, /* of the promised time; below two thirds, see config.lease */
+    RAFT_HEDGE_MS = 2,       /* see config.hedges_reads */
 };
 
 enum raft_role {
@@ -384,6 +385,10 @@ struct raft_config {
     /* Returns the last entry that the new servers of this child may be sent. It gets fit_context.
      * NULL: there is no limit. */
     uint64_t (*send_limit)(void *context, uint8_t child);
+
+    /* While read rounds follow each other closely, a leader sends them only to its fastest quorum,
+     * and to the other followers after RAFT_HEDGE_MS. */
+    bool hedges_reads;
 };
 
 /* What the driver recovered from the disk. For a new server all fields are zero, except that

@@ -45,6 +45,9 @@ struct reads {
     uint64_t round_number; /* the number of the heartbeat round that confirms them */
     uint64_t round_index;  /* the read index: the commit index when that round started */
 
+    uint64_t busy_until_ms; /* a round that starts before this time may be hedged */
+    uint64_t hedge_ms;      /* when the current round goes to the other followers; 0: it has */
+
     /* When each of the newest rounds started, by round % ROUNDS_KEPT. */
     uint64_t sent_ms[ROUNDS_KEPT];
 
@@ -314,6 +317,9 @@ void snapshot_retry_transfer(struct raft *raft, struct peer *peer);
 void read_index_request(struct raft *raft, uint64_t tag);
 /* Releases reads, or starts the next read round, after a reply or a higher commit index. */
 void read_index_advance(struct raft *raft);
+
+/* Sends a hedged round to the other followers, if it is late. */
+void read_index_timer(struct raft *raft);
 /* Prepares the lease of a new leader, which has none yet. */
 void lease_start(struct raft *raft);
 bool lease_holds(const struct raft *raft, uint64_t now_ms);

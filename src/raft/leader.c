@@ -324,6 +324,7 @@ void leader_stored(struct raft *raft)
 void leader_timer(struct raft *raft)
 {
     CHECK(raft->role == RAFT_LEADER);
+    read_index_timer(raft);
     if (raft->now_ms < raft->heartbeat_due_ms) {
         return;
     }
@@ -353,6 +354,9 @@ uint64_t leader_wake_ms(const struct raft *raft)
         step_down_ms = raft->pause_check.deadline_ms;
     }
     wake_ms = least(wake_ms, step_down_ms);
+    if (raft->reads.hedge_ms != 0) {
+        wake_ms = least(wake_ms, raft->reads.hedge_ms);
+    }
     if (raft->transfer.target != 0 && raft->transfer.deadline_ms < wake_ms) {
         wake_ms = raft->transfer.deadline_ms;
     }

@@ -53,6 +53,7 @@ struct progress {
                                    although it is up to date */
     uint64_t last_contact_ms;   /* when the follower last replied in this term */
     uint64_t round;             /* the newest heartbeat round that the follower replied to */
+    bool has_confirmed;         /* the follower had replied when the last read round ended */
     uint64_t lease_until_ms;    /* until then the follower votes for no other server; 0: none */
 
     uint64_t *window; /* a ring buffer; its memory belongs to the core */

@@ -13,6 +13,10 @@
  *
  * Appends carry the number of the newest round. Heartbeats repeat it, in case a message was lost.
  *
+ * Under load, rounds are hedged to save messages: a round goes only to the followers that made the
+ * quorum for the previous one, and to the others if it has not ended after RAFT_HEDGE_MS. For safety,
+ * that is the same as a delayed message.
+ *
  * A follower that asks for the read index sends its term. If that is the leader's term, the request
  * proves what a reply to a round would: the follower was still in this term after the read arrived.
  * So it counts as such a reply, under the leader's membership: a learner adds nothing, and a joint
@@ -39,6 +43,8 @@ enum {
      * Both clocks are rounded down to whole milliseconds, which makes an error of up to one each.
      */
     LEASE_ROUNDING_MS = 2,
+    BUSY_MS = 2,      /* Only a round that starts so soon after the previous one is hedged. */
+    RACE_ROUNDS = 32, /* One in so many goes to all followers, to find the fastest ones again. */
 };
 
 /* config.lease allows a voter's clock to run one and a half times as fast as the leader's. */
@@ -74,6 +80,17 @@ bool lease_holds(const struct raft *raft, uint64_t now_ms)
            raft->commit_index >= raft->noop_index && now_ms < quorum_lease_until(raft);
 }
 
+/* Sends the round to the followers that have confirmed the previous one, or to the others. */
+static void send_round(struct raft *raft, bool to_confirmers)
+{
+    for (size_t i = 0; i < raft->peer_count; i++) {
+        struct peer *peer = &raft->peers[i];
+        if (!peer_is_self(raft, peer) && peer->progress.has_confirmed == to_confirmers) {
+            leader_send_heartbeat(raft, peer);
+        }
+    }
+}
+
 static bool start_round(struct raft *raft)
 {
     struct reads *reads = &raft->reads;
@@ -92,7 +109,13 @@ static bool start_round(struct raft *raft)
                "read round %" PRIu64 " starts in term %" PRIu64 ": reads up to tag %" PRIu64
                " at %" PRIu64,
                reads->round_number, raft->term, reads->round_tag, reads->round_index);
-    leader_send_heartbeats(raft);
+    if (raft->config.hedges_reads && raft->now_ms < reads->busy_until_ms &&
+        reads->round % RACE_ROUNDS != 0) {
+        reads->hedge_ms = raft->now_ms + RAFT_HEDGE_MS;
+        send_round(raft, true);
+    } else {
+        leader_send_heartbeats(raft);
+    }
     return true;
 }
 
@@ -111,6 +134,20 @@ static void end_round(struct raft *raft)
     raft->effects->read_tag = reads->round_tag;
     raft->effects->read_index = reads->round_index;
     reads->round_tag = 0;
+    reads->hedge_ms = 0;
+    reads->busy_until_ms = raft->now_ms + BUSY_MS;
+    for (size_t i = 0; i < raft->peer_count; i++) {
+        struct progress *progress = &raft->peers[i].progress;
+        progress->has_confirmed = progress->round >= reads->round_number;
+    }
+}
+
+void read_index_timer(struct raft *raft)
+{
+    if (raft->reads.hedge_ms != 0 && raft->now_ms >= raft->reads.hedge_ms) {
+        raft->reads.hedge_ms = 0;
+        send_round(raft, false);
+    }
 }
 
 void read_index_advance(struct raft *raft)
@@ -140,6 +177,7 @@ void read_index_drop(struct raft *raft)
 {
     raft->reads.tag_waiting = 0;
     raft->reads.round_tag = 0;
+    raft->reads.hedge_ms = 0;
 }
 
 uint64_t raft_read_term(const struct raft *raft)

@@ -61,6 +61,7 @@ static int start_raft(struct kvapp_node *node, const struct storage_recovered *r
         .election_max_ms = timing->election_max_ms,
         .first_leader_needs_all = !MUTATION(first_leader_by_majority),
         .lease = node->options.reads == KVAPP_READS_LEASE,
+        .hedges_reads = true,
         .disk_stall_ms = stall_ms < STALL_MS_MIN ? STALL_MS_MIN : stall_ms,
         .window_appends = node->config.is_witness ? WITNESS_APPEND_WINDOW : APPEND_WINDOW,
         .append_entries_max = 4096,

@@ -130,11 +130,13 @@ static void set_wake(struct kvapp_node *node)
     }
     wake_us = least(wake_us, parts_wake_us(node));
     if (!paced) {
-        /* Timers that expire within one period share a turn. */
+        /* Timers that expire within one period share a turn, unless requests wait for them. */
         wake_us += pace_us - 1;
         wake_us -= wake_us % pace_us;
-        const uint64_t until_us[] = {node->queue->delay.until_us, node->reads->delay.until_us};
-        for (size_t i = 0; i < 2; i++) {
+        const uint64_t hedge_us = node->reads->delay.under_way ? node->core.wake_ms * 1000 : 0;
+        const uint64_t until_us[] = {node->queue->delay.until_us, node->reads->delay.until_us,
+                                     hedge_us};
+        for (size_t i = 0; i < sizeof until_us / sizeof until_us[0]; i++) {
             wake_us = until_us[i] != 0 ? least(wake_us, until_us[i]) : wake_us;
         }
         expect_clients(node);

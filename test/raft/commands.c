@@ -184,6 +184,8 @@ static bool command_cluster(struct stage *stage, const struct words *words)
             config->disk_stall_ms = value;
         } else if (strcmp(words->at[i], "lease") == 0) {
             config->lease = value != 0;
+        } else if (strcmp(words->at[i], "hedged") == 0) {
+            config->hedges_reads = value != 0;
         } else if (strcmp(words->at[i], "unanimous") == 0) {
             config->first_leader_needs_all = value != 0;
         } else if (strcmp(words->at[i], "seed") == 0) {

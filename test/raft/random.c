@@ -624,6 +624,7 @@ static void run_seed(const struct worlds *worlds, uint64_t seed, struct totals *
         printf("\n");
     }
     make_world(world, seed, count);
+    world->cluster.config.hedges_reads = seed % 2 == 0;
     if (worlds->changing) {
         world->churn = draw(world, 1, 30);
         world->cluster.config.membership.count = draw(world, 1, count);

@@ -13,7 +13,7 @@
  * S is a server's number, A->B a direction, N a number.
  *
  *   cluster N [voters N] [window N] [entries N] [uncommitted N] [stall N] [seed N] [lease 1]
- *           [unanimous 1]
+ *           [unanimous 1] [hedged 1]
  *                              N stopped servers with empty disks, and the settings that differ
  *                              from the default. `voters`: only the first ones are initial
  *                              members
