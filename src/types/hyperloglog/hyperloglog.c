@@ -101,7 +101,6 @@ typedef uint32_t group_words __attribute__((vector_size(GROUP_REGISTERS)));
  * byte per register. A load begins before its group, so that it stays within the counter. */
 VECTORIZED static void merge_dense(const uint8_t *dense, uint8_t *registers)
 {
-    uint8_t ranks[HYPERLOGLOG_REGISTERS];
     for (size_t at = 0; at < HYPERLOGLOG_REGISTERS; at += GROUP_REGISTERS, dense += GROUP_SIZE) {
         group_bytes bytes;
         memcpy(&bytes, dense + GROUP_SIZE - sizeof bytes, sizeof bytes);
@@ -109,10 +108,12 @@ VECTORIZED static void merge_dense(const uint8_t *dense, uint8_t *registers)
                                                                 9, 10, 11, 12, 12, 13, 14, 15, 15);
         bits = (bits & 0x00000fff) | (bits << 4 & 0x0fff0000);
         bits = (bits & 0x003f003f) | (bits << 2 & 0x3f003f00);
-        memcpy(ranks + at, &bits, sizeof bits);
-    }
-    for (size_t i = 0; i < HYPERLOGLOG_REGISTERS; i++) {
-        registers[i] = ranks[i] > registers[i] ? ranks[i] : registers[i];
+        uint8_t ranks[GROUP_REGISTERS];
+        memcpy(ranks, &bits, sizeof bits);
+#pragma GCC unroll 1
+        for (size_t i = 0; i < GROUP_REGISTERS; i++) {
+            registers[at + i] = ranks[i] > registers[at + i] ? ranks[i] : registers[at + i];
+        }
     }
 }
 
