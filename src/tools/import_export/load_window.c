@@ -5,18 +5,18 @@
 #include "base/memory.h"
 #include "base/prefetch.h"
 
-#include <endian.h>
 #include <stdlib.h>
 
 enum {
-    HEAD_WORDS = 3,
+    HEAD_SIZE = 24,
+    RADIX_COUNT_MIN = 24, /* Fewer places are sorted by comparing them. */
     PREFETCH_DISTANCE = 16, /* records */
     PREFETCHED_SIZE = 4 * CACHE_LINE,
 };
 
 /* A record, with the beginning of what it is sorted by. */
 struct load_place {
-    uint64_t head[HEAD_WORDS]; /* the database, and the first bytes of the name */
+    uint8_t head[HEAD_SIZE]; /* the database, and the first bytes of the name */
     const uint8_t *record;
 };
 
@@ -46,13 +46,8 @@ int import_compare_keys(const struct import_load *a, const struct import_load *b
 
 static struct load_place place_of(const struct import_load *call, const uint8_t *record)
 {
-    struct load_place place = {.record = record};
-    uint8_t *head = (uint8_t *)place.head;
-    head[0] = (uint8_t)call->key.database;
-    memcpy(head + 1, call->key.name.data, least(call->key.name.size, sizeof place.head - 1));
-    for (size_t i = 0; i < HEAD_WORDS; i++) {
-        place.head[i] = be64toh(place.head[i]);
-    }
+    struct load_place place = {.head = {(uint8_t)call->key.database}, .record = record};
+    memcpy(place.head + 1, call->key.name.data, least(call->key.name.size, HEAD_SIZE - 1));
     return place;
 }
 
@@ -60,14 +55,43 @@ static int compare_places(const void *a, const void *b)
 {
     const struct load_place *left = a;
     const struct load_place *right = b;
-    for (size_t i = 0; i < HEAD_WORDS; i++) {
-        if (left->head[i] != right->head[i]) {
-            return left->head[i] < right->head[i] ? -1 : 1;
-        }
+    const int head_order = memcmp(left->head, right->head, HEAD_SIZE);
+    if (head_order != 0) {
+        return head_order;
     }
     const struct import_load calls[] = {record_at(left->record), record_at(right->record)};
     const int order = import_compare_keys(&calls[0], &calls[1]);
     return order != 0 ? order : left->record < right->record ? -1 : 1;
+}
+
+/* An MSD radix sort of places whose heads are equal before the byte `at`. */
+static void sort_places(struct load_place *places, struct load_place *spare, size_t count,
+                        size_t at)
+{
+    if (count < RADIX_COUNT_MIN || at == HEAD_SIZE) {
+        qsort(places, count, sizeof *places, compare_places);
+        return;
+    }
+    uint32_t next[UINT8_MAX + 2] = {0}; /* where the next place with each byte goes */
+    for (size_t i = 0; i < count; i++) {
+        next[places[i].head[at] + 1]++;
+    }
+    if (next[places[0].head[at] + 1] == count) {
+        sort_places(places, spare, count, at + 1);
+        return;
+    }
+    for (size_t byte = 1; byte <= UINT8_MAX; byte++) {
+        next[byte] += next[byte - 1];
+    }
+    for (size_t i = 0; i < count; i++) {
+        spare[next[places[i].head[at]]++] = places[i];
+    }
+    memcpy(places, spare, count * sizeof *places);
+    for (size_t byte = 0, begin = 0; begin < count; begin = next[byte++]) {
+        if (next[byte] - begin > 1) {
+            sort_places(places + begin, spare, next[byte] - begin, at + 1);
+        }
+    }
 }
 
 void load_window_sort(struct load_window *window)
@@ -79,7 +103,9 @@ void load_window_sort(struct load_window *window)
         window->places[i] = place_of(&call, record);
         record = slice_end(call.arguments);
     }
-    qsort(window->places, window->count, sizeof *window->places, compare_places);
+    struct load_place *spare = memory_new(window->count, sizeof *spare);
+    sort_places(window->places, spare, window->count, 0);
+    free(spare);
 }
 
 /* ---- reading ---- */
