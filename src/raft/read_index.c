@@ -14,8 +14,8 @@
  * Appends carry the number of the newest round. Heartbeats repeat it, in case a message was lost.
  *
  * Under load, rounds are hedged to save messages: a round goes only to the followers that made the
- * quorum for the previous one, and to the others if it has not ended after RAFT_HEDGE_MS. For safety,
- * that is the same as a delayed message.
+ * quorum for the previous one, and to the others if it has not ended after RAFT_HEDGE_MS. For
+ * safety, that is the same as a delayed message.
  *
  * A follower that asks for the read index sends its term. If that is the leader's term, the request
  * proves what a reply to a round would: the follower was still in this term after the read arrived.

@@ -9,7 +9,7 @@
 
 enum {
     HEAD_SIZE = 24,
-    RADIX_COUNT_MIN = 24, /* Fewer places are sorted by comparing them. */
+    RADIX_COUNT_MIN = 24,   /* Fewer places are sorted by comparing them. */
     PREFETCH_DISTANCE = 16, /* records */
     PREFETCHED_SIZE = 4 * CACHE_LINE,
 };
