@@ -3,7 +3,6 @@
 #include "base/amounts.h"
 #include "base/bytes.h"
 #include "base/last_words.h"
-#include "base/zeros.h"
 
 #include <malloc.h>
 #include <stdio.h>
@@ -187,7 +186,6 @@ void memory_tune_heap(uint64_t size)
     const int kept = part < FREED_KEPT_MIN ? FREED_KEPT_MIN : (int)part;
     (void)mallopt(M_MMAP_THRESHOLD, memory_has_ulimit() ? ULIMIT_MAPPED_SIZE_MIN : kept / 2);
     (void)mallopt(M_TRIM_THRESHOLD, kept);
-    (void)zeros_get(); /* while they can still get a huge page */
     (void)prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0);
 }
 

@@ -43,7 +43,6 @@ base_sources = files(
     'text_encoding.c',
     'trace.c',
     'utf8.c',
-    'zeros.c',
 )
 base_lib = static_library(
     'base',

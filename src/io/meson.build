@@ -37,6 +37,7 @@ io_sources = files(
     'uring_stream.c',
     'uring_wait.c',
     'worker.c',
+    'zeros.c',
     'crash/deferred_work.c',
     'crash/guard.c',
     'crash/mapping.c',

@@ -1,7 +1,7 @@
 #include "log/segment_prealloc.h"
 
 #include "base/amounts.h"
-#include "base/zeros.h"
+#include "io/zeros.h"
 #include "log/log_read.h"
 #include "log/storage_internal.h"
 
@@ -159,9 +159,9 @@ static void fill(struct segment_prealloc *prealloc)
         header_write(prealloc);
         return;
     }
-    const struct zeros zeros = zeros_get();
+    const struct io_zeros zeros = io_zeros();
     prealloc->part = (struct iovec){.iov_base = (void *)(uintptr_t)zeros.data,
-                                    .iov_len = least(left, ZEROS_SIZE)};
+                                    .iov_len = least(left, IO_ZEROS_SIZE)};
     io_write(prealloc->storage->io, begin(prealloc, fill), prealloc->file, prealloc->filled,
              &prealloc->part, 1, IO_WRITE_DURABLE | (zeros.is_contiguous ? 0 : IO_WRITE_CACHED));
 }

@@ -1,10 +1,12 @@
 /* Whether durable writes go to the disk directly or through the cache: io/uring_direct.c. */
 #include "io/uring_direct.h"
+#include "io/zeros.h"
 
 #include <fcntl.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -76,9 +78,18 @@ static void a_write_can_insist_on_the_cache(void **state)
     uring_direct_done(&direct);
 }
 
+static void the_zeros_are_aligned_for_direct_writes(void **)
+{
+    const struct io_zeros zeros = io_zeros();
+    assert_int_equal(slice_first_nonzero(slice_of(zeros.data, IO_ZEROS_SIZE)), IO_ZEROS_SIZE);
+    assert_int_equal((uintptr_t)zeros.data % (uintptr_t)getpagesize(), 0);
+    assert_ptr_equal(io_zeros().data, zeros.data);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_zeros_are_aligned_for_direct_writes),
         cmocka_unit_test(direct_writes_are_used_while_they_are_quick),
         cmocka_unit_test(a_slow_disk_is_written_directly),
         cmocka_unit_test(busy_processors_lead_to_the_cache_and_back),

@@ -74,8 +74,10 @@ FRONTS = tuple("src/%s/" % name for name in (
 # Variables of the whole process: a limit that all who embed the library share. And those of a
 # thread: who waits while its work pauses, or lacks memory, and whose trees take memory.
 # In the simulator, which server's allocations are counted, and who gets the output of a migration.
-# A tool asks for its S3 credentials only once.
+# A tool asks for its S3 credentials only once, and a process maps its read-only zeros once.
 SHARED_VARIABLES = ("src/io/resolver.c: static _Atomic uint64_t threads",
+                    "src/io/zeros.c: static pthread_once_t once = PTHREAD_ONCE_INIT",
+                    "src/io/zeros.c: static struct io_zeros zeros",
                     "src/tools/backup/s3/credentials.c: static struct key_cache cache = {}",
                     "src/tools/backup/s3/files.c: static struct piped_files piped = {}",
                     "src/base/memory.c: static thread_local struct memory_reserve *reserve_in_use",

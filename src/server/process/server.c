@@ -6,6 +6,7 @@
 #include "cluster/tls.h"
 #include "config/config_file.h"
 #include "io/io.h"
+#include "io/zeros.h"
 #include "server/option_checks/server_check.h"
 #include "server/option_checks/server_options.h"
 #include "server/process/audit.h"
@@ -38,6 +39,7 @@ static void tune_heap(const struct io *io)
 {
     struct io_memory memory;
     io_memory(io, &memory);
+    (void)io_zeros(); /* They need a huge page, and the next call turns those off. */
     memory_tune_heap(io_memory_smallest(&memory));
 }
 

@@ -1,13 +1,14 @@
-#include "base/zeros.h"
+#include "io/zeros.h"
 
 #include "base/memory.h"
 
 #include <pthread.h>
 #include <sys/mman.h>
 
-enum { HUGE_PAGE_SIZE = 2 * ZEROS_SIZE, MAPPED_SIZE = 2 * HUGE_PAGE_SIZE };
+enum { HUGE_PAGE_SIZE = 2 * IO_ZEROS_SIZE, MAPPED_SIZE = 2 * HUGE_PAGE_SIZE };
 
-static struct zeros zeros;
+static pthread_once_t once = PTHREAD_ONCE_INIT;
+static struct io_zeros zeros;
 
 static void map_zeros(void)
 {
@@ -20,13 +21,12 @@ static void map_zeros(void)
     (void)*(volatile uint8_t *)page;
     /* Reading the first byte has mapped the second half too, if the page is huge. */
     unsigned char is_mapped = 0;
-    (void)mincore(page + ZEROS_SIZE, 1, &is_mapped);
-    zeros = (struct zeros){.data = page, .is_contiguous = (is_mapped & 1) != 0};
+    (void)mincore(page + IO_ZEROS_SIZE, 1, &is_mapped);
+    zeros = (struct io_zeros){.data = page, .is_contiguous = (is_mapped & 1) != 0};
 }
 
-struct zeros zeros_get(void)
+struct io_zeros io_zeros(void)
 {
-    static pthread_once_t once = PTHREAD_ONCE_INIT;
     (void)pthread_once(&once, map_zeros);
     return zeros;
 }
