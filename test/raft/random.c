@@ -610,6 +610,7 @@ struct worlds {
     size_t servers;
     bool changing; /* with membership changes */
     bool leases;
+    bool hedged; /* read rounds */
 };
 
 static void run_seed(const struct worlds *worlds, uint64_t seed, struct totals *totals)
@@ -624,7 +625,7 @@ static void run_seed(const struct worlds *worlds, uint64_t seed, struct totals *
         printf("\n");
     }
     make_world(world, seed, count);
-    world->cluster.config.hedges_reads = seed % 2 == 0;
+    world->cluster.config.hedges_reads = worlds->hedged;
     if (worlds->changing) {
         world->churn = draw(world, 1, 30);
         world->cluster.config.membership.count = draw(world, 1, count);
@@ -699,16 +700,19 @@ int main(int argc, char **argv)
     uint64_t first = number(argc > 2 ? argv[2] : getenv("RAFT_SEED"), 1);
     uint64_t count = number(argc > 1 ? argv[1] : getenv("RAFT_SEEDS"), SEEDS_DEFAULT);
     struct worlds worlds[] = {
-        {"random_worlds_of_one_server_are_safe_and_come_to_life", first, count / 8 + 1, 1, false,
-         false},
-        {"random_worlds_of_three_servers_are_safe_and_come_to_life", first, count, 3, false, false},
-        {"random_worlds_of_five_servers_are_safe_and_come_to_life", first, count / 2 + 1, 5, false,
-         false},
-        {"random_worlds_of_changing_members_are_safe_and_come_to_life", first, count / 2 + 1, 6,
-         true, false},
-        {"random_worlds_with_leases_are_safe_and_come_to_life", first, count, 3, false, true},
+        {"random_worlds_of_one_server_are_safe_and_come_to_life", first, count / 8 + 1,
+         .servers = 1},
+        {"random_worlds_of_three_servers_are_safe_and_come_to_life", first, count, .servers = 3},
+        {"random_worlds_of_five_servers_are_safe_and_come_to_life", first, count / 2 + 1,
+         .servers = 5},
+        {"random_worlds_of_changing_members_are_safe_and_come_to_life", first, count / 2 + 1,
+         .servers = 6, .changing = true},
+        {"random_worlds_with_leases_are_safe_and_come_to_life", first, count, .servers = 3,
+         .leases = true},
         {"random_worlds_with_leases_and_changing_members_are_safe_and_come_to_life", first,
-         count / 2 + 1, 5, true, true},
+         count / 2 + 1, .servers = 5, .changing = true, .leases = true},
+        {"random_worlds_with_hedged_reads_are_safe_and_come_to_life", first, count, .servers = 5,
+         .changing = true, .hedged = true},
     };
     struct CMUnitTest tests[sizeof worlds / sizeof worlds[0]];
     for (size_t i = 0; i < sizeof worlds / sizeof worlds[0]; i++) {

@@ -30,3 +30,8 @@ foreach file : [
         suite: 'cases',
     )
 endforeach
+test(
+    'load_window',
+    executable('test_load_window', 'test_load_window.c', dependencies: [tools, cmocka]),
+    protocol: 'tap', env: tap,
+)
