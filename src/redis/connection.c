@@ -16,6 +16,7 @@
  */
 #include "redis/connection.h"
 
+#include "base/amounts.h"
 #include "base/memory.h"
 #include "redis/contacts.h"
 #include "redis/execute.h"
@@ -275,9 +276,10 @@ static void keep_bytes(struct client_connection *connection, struct slice bytes)
     const struct resp_decoder *decoder = &redis->decoder;
     const size_t end = decoder->from + decoder->argument_size + strlen("\r\n");
     const size_t kept = redis->received.size - redis->decoded_size;
-    if (decoder->in_argument && !decoder->discards && end > kept &&
-        end <= (kept + bytes.size) * RESERVE_FACTOR && !connection->front->memory->is_tight) {
-        (void)buf_reserve(&redis->received, end - kept);
+    const size_t end_max = least((kept + bytes.size) * RESERVE_FACTOR, RESP_REQUEST_SIZE_MAX);
+    if (decoder->in_argument && !decoder->discards && end <= end_max &&
+        !connection->front->memory->is_tight) {
+        (void)buf_reserve(&redis->received, minus(end, kept));
     }
     buf_append_slice(&redis->received, bytes);
 }
