@@ -51,7 +51,7 @@ def password_in(output: str) -> str:
 
 def prepare_replica(site: Site, without: str = "") -> None:
     """Gives Redis its certificates, and a login that lacks the rule `without`."""
-    user, certificate, configure = examples_of("MIGRATING.md", "From Redis or Valkey")[:3]
+    user, certificate, configure, *_ = examples_of("MIGRATING.md", "From Redis or Valkey")
     password = password_in(paste(site, user.command.replace(without, "")))
     paste(site, certificate)
     site.paste("cp ~/.config/kvapp/certs/{ca,client-replica,client-replica-key}.pem ../db5")
@@ -75,7 +75,8 @@ def a_redis_replica_follows_also_after_its_restart(env: Environment) -> None:
 
 @case(timeout=120)
 def redis_is_migrated_and_rolled_back(env: Environment) -> None:
-    check, replicate, verify, cut_over = examples_of("MIGRATING.md", "From Redis or Valkey")[3:]
+    _, _, _, check, replicate, verify, cut_over = examples_of("MIGRATING.md",
+                                                              "From Redis or Valkey")
     roll_back, = examples_of("MIGRATING.md", "Rolling back")
     with site_of(env) as site:
         start_redis(site)
