@@ -80,7 +80,7 @@ static int on_protocols_offered(SSL *session, const unsigned char **ret_name,
     return SSL_TLSEXT_ERR_NOACK;
 }
 
-/* AES-128 comes first, as in browsers: it encrypts faster, and so does its SHA-256 hash. */
+/* AES-128 comes first, as in browsers: both its records and its handshakes are faster. */
 #define TLS_13_SUITES "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256"
 
 static bool use_rules(SSL_CTX *context)

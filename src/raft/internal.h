@@ -317,7 +317,6 @@ void snapshot_retry_transfer(struct raft *raft, struct peer *peer);
 void read_index_request(struct raft *raft, uint64_t tag);
 /* Releases reads, or starts the next read round, after a reply or a higher commit index. */
 void read_index_advance(struct raft *raft);
-
 /* Sends a hedged round to the other followers, if it is late. */
 void read_index_timer(struct raft *raft);
 /* Prepares the lease of a new leader, which has none yet. */
