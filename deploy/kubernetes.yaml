@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 1d46ee7e38678ec571f4a331f24027cd490e20514667e3acf8f617a46838a1c8
+# Checksum of the chart: 83dea67c09c9e450daf0d7f904666688790f51f0e5c624aa7e2fa13585b08ae3
 # To read the generated password: kubectl exec kvapp-0 -- kvapp config password
 ---
 # Source: kvapp/templates/servers.yaml
