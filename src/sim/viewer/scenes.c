@@ -203,8 +203,8 @@ static const struct scene_step free_play[] = {
 static const struct scene scenes[] = {
     {"election", "An election", "How do servers elect a leader, and replace it?", 17, 3,
      STEPS(election)},
-    {"split-vote", "A split vote", "What if two servers become candidates at the same time?", 60, 5,
-     STEPS(split_vote)},
+    {"split-vote", "A split vote", "What if two servers become candidates at the same time?", 145,
+     5, STEPS(split_vote)},
     {"cut-off", "A partitioned leader", "Why does a leader need a majority to commit?", 1, 3,
      STEPS(cut_off)},
     {"figure-8", "Figure 8", "Why is an entry on a majority not always committed?", 9, 5,
