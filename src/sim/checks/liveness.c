@@ -130,9 +130,11 @@ static bool is_idle(const struct cluster *cluster, const struct kvapp_node *node
         }
         /* The server learns only in its next turn that a quiet send has ended. */
         const size_t quiet_size = outbound->out.send.is_quiet ? outbound->out.in_flight.size : 0;
+        /* A learner that is too small refuses snapshots, and the leader keeps offering them. */
+        const bool has_transfer = node->peers->snapshot_sends[i].state != SNAPSHOT_SEND_IDLE &&
+                                  !troubles_is_too_small(&cluster->servers[outbound->id - 1]);
         if (outbound->state != OUTBOUND_UP || outbound->pending_count != 0 ||
-            send_buffer_size(&outbound->out) != quiet_size ||
-            node->peers->snapshot_sends[i].state != SNAPSHOT_SEND_IDLE) {
+            send_buffer_size(&outbound->out) != quiet_size || has_transfer) {
             return false;
         }
     }

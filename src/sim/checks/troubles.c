@@ -49,7 +49,8 @@ bool troubles_is_too_small(const struct server *server)
     const struct kvapp_node *node = server->node;
     return node != NULL && is_learner(server) &&
            memory_faults_are_tight(server->simulation->memory) && node->catch_up->is_too_small &&
-           memory_capacity(&node->memory) < node->catch_up->leader.state_size;
+           memory_capacity(&node->memory) <
+               node->catch_up->leader.state_size + node->catch_up->leader.index_size;
 }
 
 static bool has_fault(const struct server *server)
