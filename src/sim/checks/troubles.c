@@ -15,6 +15,7 @@
 
 #include "base/amounts.h"
 #include "cluster/disk/disk_full.h"
+#include "cluster/founding.h"
 #include "cluster/memory/eviction.h"
 #include "cluster/snapshots/catch_up.h"
 #include "sim/checks/quorums.h"
@@ -144,8 +145,19 @@ static bool awaits_evictions(const struct simulation *simulation, const struct s
            leader->node->eviction->waits_since_ms != 0;
 }
 
-/* Once a change has committed, the new members may have the quorum that the old ones lacked. The
- * first election needs every member. */
+/* The first election needs every member, and so does the setting that ends the founding. */
+static bool is_needed_for_founding(const struct troubles *troubles, const struct server *server)
+{
+    const struct reference_log *log = server->simulation->reference_log;
+    if (log->committed_count == 0) {
+        return server_is_member(server);
+    }
+    return !kv_setting(log->reference, SETTING_REDIS_COMPATIBILITY)->is_stored &&
+           troubles->leader != NULL &&
+           founding_awaited_voter(troubles->leader->node) == server->number + 1;
+}
+
+/* Once a change has committed, the new members may have the quorum that the old ones lacked. */
 static bool lacks_quorum(const struct troubles *troubles, const struct simulation *simulation,
                          uint64_t now_us)
 {
@@ -153,8 +165,7 @@ static bool lacks_quorum(const struct troubles *troubles, const struct simulatio
     uint32_t servers = 0;
     for (size_t i = 0; i < simulation->cluster->count; i++) {
         const bool is_troubled = troubles->server_us[i] == now_us;
-        if (is_troubled && log->committed_count == 0 &&
-            server_is_member(&simulation->cluster->servers[i])) {
+        if (is_troubled && is_needed_for_founding(troubles, &simulation->cluster->servers[i])) {
             return true;
         }
         servers |= (uint32_t)!is_troubled << i;
