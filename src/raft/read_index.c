@@ -80,6 +80,14 @@ bool lease_holds(const struct raft *raft, uint64_t now_ms)
            raft->commit_index >= raft->noop_index && now_ms < quorum_lease_until(raft);
 }
 
+/* A new commit index goes to all followers, because their reads may wait for it. */
+static bool may_hedge(const struct raft *raft)
+{
+    const struct reads *reads = &raft->reads;
+    return raft->config.hedges_reads && raft->now_ms < reads->busy_until_ms &&
+           raft->commit_index == reads->round_index && reads->round % RACE_ROUNDS != 0;
+}
+
 /* Sends the round to the followers that have confirmed the previous one, or to the others. */
 static void send_round(struct raft *raft, bool to_confirmers)
 {
@@ -101,6 +109,7 @@ static bool start_round(struct raft *raft)
         return false;
     }
     read_index_next_round(raft);
+    const bool is_hedged = may_hedge(raft);
     reads->round_number = reads->round;
     reads->round_tag = reads->tag_waiting;
     reads->round_index = raft->commit_index;
@@ -109,8 +118,7 @@ static bool start_round(struct raft *raft)
                "read round %" PRIu64 " starts in term %" PRIu64 ": reads up to tag %" PRIu64
                " at %" PRIu64,
                reads->round_number, raft->term, reads->round_tag, reads->round_index);
-    if (raft->config.hedges_reads && raft->now_ms < reads->busy_until_ms &&
-        reads->round % RACE_ROUNDS != 0) {
+    if (is_hedged) {
         reads->hedge_ms = raft->now_ms + RAFT_HEDGE_MS;
         send_round(raft, true);
     } else {
